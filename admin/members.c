@@ -23,6 +23,14 @@ struct cluster_member *members_find(const struct cluster_members *members, struc
     return NULL;
 }
 
+const struct cluster_member *members_first_absent(const struct cluster_members *members)
+{
+    for (uint32_t i = 0; members && i < members->count; i++)
+        if (members->at[i].is_absent)
+            return &members->at[i];
+    return NULL;
+}
+
 /* A group that has just joined knows the others before they know it. */
 static uint32_t number_catalogue(struct cluster_members *members, const struct json *first)
 {

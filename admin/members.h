@@ -33,8 +33,9 @@ int members_ask_retiring(struct site site, const struct route_broker *group, boo
                          struct err *err) MUSTCHECK;
 void members_release(struct cluster_members *members);
 
-/* These return NULL if there is none. `members` may be NULL for the first. */
+/* These return NULL if there is none. `members` may be NULL for the first two. */
 struct cluster_member *members_find(const struct cluster_members *members, struct str name);
+const struct cluster_member *members_first_absent(const struct cluster_members *members);
 /* Returns the member's own group if it runs, or else a running one with the same catalogue. */
 const struct route_broker *members_running_for(const struct cluster_members *members,
                                                const struct cluster_member *member);

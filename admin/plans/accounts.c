@@ -201,8 +201,12 @@ static void weigh_user(struct plan *p, struct step *s)
         plan_warn(p, "becomesSuper");
 }
 
-const struct step_kind user_kind = {
-    .name = "user", .of_subjects = true, .read = read_user, .write = write_user, .weigh = weigh_user};
+const struct step_kind user_kind = {.name = "user",
+                                    .of_subjects = true,
+                                    .is_hidden = true,
+                                    .read = read_user,
+                                    .write = write_user,
+                                    .weigh = weigh_user};
 
 /* ---- rules ---- */
 
@@ -346,8 +350,12 @@ static int write_rule(struct plan *p, struct step *s, uint32_t count, struct err
     return rc;
 }
 
-const struct step_kind rule_kind = {
-    .name = "rule", .of_subjects = true, .read = read_rule, .write = write_rule, .weigh = plan_spare_equal};
+const struct step_kind rule_kind = {.name = "rule",
+                                    .of_subjects = true,
+                                    .is_hidden = true,
+                                    .read = read_rule,
+                                    .write = write_rule,
+                                    .weigh = plan_spare_equal};
 
 /* ---- all of a broker group ---- */
 
@@ -395,63 +403,6 @@ int accounts_gather(struct plan *p, const char *broker, struct err *err)
     return rc != 0 ? rc : gather_list(p, broker, AUTH_LIST_ACL, err);
 }
 
-/* ---- sharing ---- */
-
-static bool is_of_account(const struct step *s)
-{
-    return s->kind == &user_kind || s->kind == &rule_kind;
-}
-
-/* A share without fields deletes its object. */
-static bool is_shared(const struct step *s)
-{
-    return is_of_account(s) && (s->named.count > 0 || !s->after);
-}
-
-static bool has_absent(const struct cluster_members *members)
-{
-    for (uint32_t i = 0; i < members->count; i++)
-        if (members->at[i].is_absent)
-            return true;
-    return false;
-}
-
-/* The named fields now have the same values in all groups with a step, so each of those may be the source. */
-static int share_from(struct plan *p, const struct route_broker *source, struct err *err)
-{
-    struct share_object *objects = mem_new(p->count, sizeof *objects);
-    uint32_t count = 0;
-    for (const struct step *s = p->steps; s < p->steps + p->count; s++)
-        if (is_shared(s) && strcmp(s->broker, source->name) == 0)
-            objects[count++] = (struct share_object){"", s->subject, s->named};
-    int rc = share_send(p->context.site, source, objects, count, NULL, err);
-    free(objects);
-    return rc;
-}
-
-int accounts_share(struct plan *p, struct err *err)
-{
-    bool has_accounts = false;
-    for (uint32_t i = 0; i < p->count; i++)
-        has_accounts |= is_shared(&p->steps[i]);
-    if (!has_accounts)
-        return 0;
-    struct cluster_members members =
-        members_load(p->context.site, p->cluster, json_get_str(p->args, "cluster"), MEMBERS_FOR_ACCOUNTS);
-    struct err why;
-    int rc = members.count > 0 ? 0 : err_set(&why, ERR_IO, "no catalogue carries users and rules");
-    for (uint32_t i = 0; i < members.count && rc == 0; i++)
-        rc = share_from(p, &members.at[i].group, &why);
-    bool is_awaited = has_absent(&members) || has_absent(&p->members);
-    members_release(&members);
-    if (rc == 0 || !is_awaited)
-        return 0;
-    for (uint32_t i = 0; i < p->count; i++)
-        if (is_of_account(&p->steps[i]))
-            p->steps[i].result = STEP_UNKNOWN;
-    return err_set(err, ERR_IO, "the groups that are down may not get this change: %s", why.text);
-}
-
 /* ---- previews ---- */
 
 static int add_steps(struct plan *p, const struct step_kind *kind, struct str subject, struct err *err)
@@ -461,7 +412,7 @@ static int add_steps(struct plan *p, const struct step_kind *kind, struct str su
             named_add_one(p, kind, p->cluster->brokers[i].name, subject);
     p->members =
         members_load(p->context.site, p->cluster, json_get_str(p->args, "cluster"), MEMBERS_FOR_ACCOUNTS);
-    if (has_absent(&p->members))
+    if (members_first_absent(&p->members))
         plan_warn(p, "groupFollows");
     return p->count > 0 ? 0 : err_set(err, ERR_NOT_FOUND, "no nameserver knows such a broker");
 }
@@ -486,7 +437,7 @@ static int keep_existing(struct plan *p, const char *what, struct err *err)
 /* Perhaps only a group that is down has what is to be deleted, so the steps stay for the catalogue's sake. */
 static int keep_deletions(struct plan *p, const char *what, struct err *err)
 {
-    return has_absent(&p->members) ? 0 : keep_existing(p, what, err);
+    return members_first_absent(&p->members) ? 0 : keep_existing(p, what, err);
 }
 
 static int change_users(struct plan *p, struct err *err)

@@ -31,8 +31,4 @@ int accounts_name_rule(struct share_names *fields, struct str policy, struct str
 /* Adds a step with its `before` for each user and each rule of a running broker group. */
 int accounts_gather(struct plan *p, const char *broker, struct err *err) MUSTCHECK;
 
-/* Call this after plan_apply has succeeded. It makes the steps for accounts the whole cluster's, so that groups which
- * are down or join later get them. After an error their result is STEP_UNKNOWN. */
-int accounts_share(struct plan *p, struct err *err) MUSTCHECK;
-
 #endif

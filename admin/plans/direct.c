@@ -378,3 +378,27 @@ int preview_direct_delete_group(struct plan *p, struct err *err)
         plan_warn(p, "offsetsStay");
     return add_deletion(p, &group_kind, err);
 }
+
+/* ---- consume modes ---- */
+
+static int write_mode(struct plan *p, struct step *s, uint32_t count, struct err *err)
+{
+    (void)count;
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, SET_MESSAGE_REQUEST_MODE, 0, false);
+    return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
+}
+
+int preview_direct_mode(struct plan *p, struct err *err)
+{
+    static const struct step_kind kind = {
+        .name = "mode", .of_subjects = true, .is_hidden = true, .write = write_mode};
+    if (plan_is_absent(p, p->context.target->name))
+        return 0;
+    struct str topic = json_get_str(p->args, "topic");
+    char object[sizeof OBJECT_TOPIC + PLAN_NAME_MAX];
+    snprintf(object, sizeof object, OBJECT_TOPIC "%.*s", (int)topic.len, topic.p);
+    struct step *s = add_step(p, &kind, str_of(object));
+    share_names_add(&s->named, FIELD_MODE, json_get_str(p->args, "consumerGroup"));
+    return value_set_node(&s->after, p->args) ? 0 : err_set(err, ERR_INVALID, "the names are too long");
+}

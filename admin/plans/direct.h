@@ -26,6 +26,7 @@ plan_preview preview_direct_delete_topic;
 plan_preview preview_direct_group;        /* list: one SubscriptionGroupConfig; defaults: for what it lacks */
 plan_preview preview_direct_group_list;   /* list. All or none. */
 plan_preview preview_direct_delete_group; /* group [offsets]. Its retry and dead-letter topics stay. */
+plan_preview preview_direct_mode;         /* The arguments are RocketMQ's SetMessageRequestModeRequestBody. */
 
 /* Writes the configuration that a plan of preview_direct_group sends. */
 void direct_write_group(struct jw *w, const struct plan *p);

@@ -23,7 +23,8 @@ bool step_has_before(const struct step *s)
 
 static void release_step(struct step *s)
 {
-    char *texts[] = {s->broker, s->topic, s->group, s->subject, s->before, s->after, s->now, s->deletions};
+    char *texts[] = {s->broker, s->topic, s->group,     s->subject, s->before,
+                     s->after,  s->now,   s->deletions, s->remark};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         free(texts[i]);
     secret_free(s->password);
@@ -239,6 +240,7 @@ void plan_free(struct plan *p)
         release_step(&p->steps[i]);
     free(p->steps);
     members_release(&p->members);
+    share_names_clear(&p->following);
     free(p->outlook);
     free(p->cluster);
     json_free(p->doc);

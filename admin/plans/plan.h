@@ -41,7 +41,9 @@ struct step {
     char *before, *after;         /* value.h */
     char *now;                    /* what was read last, if `was_read` */
     char *password;               /* A user's new one, or NULL. It is never shown. */
+    char *remark;                 /* What the broker has said of a write that it has made, or NULL. */
     bool was_read;
+    bool is_local;             /* A hidden step is meant for its broker group only, and is not shared. */
     bool is_before_unknown;    /* Only a direct plan allows that. */
     int64_t min, max;          /* offsets of its queue */
     int64_t skipped, repeated; /* messages that a group will miss, or get again; -1: unknown */
@@ -86,6 +88,7 @@ struct plan {
     bool is_topic_new;                       /* No group had the topic in `args` when the plan was made. */
     const char *warnings[PLAN_WARNINGS_MAX]; /* static codes, such as "clientsOnline" */
     uint32_t warning_count;
+    struct share_names following; /* These absent members will get the hidden steps later. */
     char *outlook; /* value.h: what is left after these steps, for a change that takes several plans */
 };
 
@@ -95,10 +98,13 @@ typedef int step_run_fn(struct plan *p, struct step *run, uint32_t count, struct
 /* All functions but `write` may be NULL. */
 struct step_kind {
     const char *name;
-    uint32_t run_max;   /* 0 is 1 */
-    bool of_queues;     /* the steps of a run have one topic and one group as well */
-    bool is_object;     /* a topic or group: the value NULL deletes it */
-    bool of_subjects;   /* Its steps name a subject instead of a topic or group. */
+    uint32_t run_max; /* 0 is 1 */
+    bool of_queues;   /* the steps of a run have one topic and one group as well */
+    bool is_object;   /* a topic or group: the value NULL deletes it */
+    bool of_subjects; /* Its steps name a subject instead of a topic or group. */
+    /* The catalogue carries its objects, but does not show them, so absent members have no steps. The subject is the
+     * object's full name, and `named` has the fields to share; a step without fields or `after` deletes it. */
+    bool is_hidden;
     const char *prefix; /* of its objects in the cluster's catalogue, or NULL if that has none */
     /* Make a value of the settings that a broker tells. NULL: they are the value. */
     void (*value_of)(char **value, const struct json *settings);
@@ -116,7 +122,7 @@ struct step_kind {
 /* Add steps as p->args say, and change nothing in the cluster. ERR_INVALID names a wrong argument. */
 typedef int plan_preview(struct plan *p, struct err *err);
 
-/* ---- for those who run plans ---- */
+/* ---- for runner.h, and for those who only read a plan ---- */
 
 /* `args` is a JSON object. *out is NULL after an error. */
 int plan_make(const struct plan_context *context, plan_preview *preview, struct str args, struct plan **out,

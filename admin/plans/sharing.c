@@ -267,6 +267,8 @@ int sharing_send(struct sharing *sharing, struct err *err)
 
 void sharing_free(struct sharing *sharing)
 {
+    if (!sharing)
+        return;
     for (uint32_t i = 0; i < sharing->count; i++) {
         share_names_clear(&sharing->objects[i].fields);
         free(sharing->objects[i].value);
@@ -276,25 +278,65 @@ void sharing_free(struct sharing *sharing)
     free(sharing);
 }
 
-/* ---- one plan for all groups ---- */
+/* ---- hidden steps ---- */
 
-int sharing_make_plan(const struct plan_context *context, plan_preview *preview, struct str args,
-                      struct plan **out, struct err *err)
+static bool is_hidden_change(const struct step *s)
 {
-    ENSURE(context->shares && !context->target);
-    int rc = plan_make(context, preview, args, out, err);
-    if (rc == 0 && (*out)->context.members)
-        sharing_free(sharing_prepare(out, 1));
+    return s->kind->is_hidden && !s->is_local && (s->named.count > 0 || !s->after);
+}
+
+/* The named fields now have the same values in all groups with a step, so each of those may be the source. */
+static int send_hidden_from(struct plan *p, const struct route_broker *source, struct err *err)
+{
+    struct share_object *objects = mem_new(p->count, sizeof *objects);
+    uint32_t count = 0;
+    for (const struct step *s = p->steps; s < p->steps + p->count; s++)
+        if (is_hidden_change(s) && (p->context.target || strcmp(s->broker, source->name) == 0))
+            objects[count++] = (struct share_object){"", s->subject, s->named};
+    int rc = share_send(p->context.site, source, objects, count, &p->following, err);
+    free(objects);
     return rc;
 }
 
-int sharing_apply_plan(struct plan *p, struct err *err)
+static int send_hidden_in(struct plan *p, const struct cluster_members *members, uint32_t catalogue,
+                          struct err *err)
 {
-    int rc = plan_apply(p, err);
-    if (rc != 0 || !p->context.members)
-        return rc;
-    struct sharing *sharing = sharing_prepare(&p, 1);
-    rc = sharing_send(sharing, err);
-    sharing_free(sharing);
-    return rc;
+    int rc = err_set(err, ERR_IO, "no member of its catalogue has answered");
+    bool is_awaited = false, has_ended = false;
+    for (const struct cluster_member *m = members->at; m < members->at + members->count; m++) {
+        is_awaited |= m->catalogue == catalogue && m->is_absent;
+        if (m->catalogue != catalogue || m->is_absent || has_ended)
+            continue;
+        rc = send_hidden_from(p, &m->group, err);
+        has_ended = rc != 0 || p->context.target;
+    }
+    return is_awaited ? rc : 0;
+}
+
+int sharing_send_hidden(struct plan *p, struct err *err)
+{
+    bool has_any = false;
+    for (uint32_t i = 0; i < p->count; i++)
+        has_any |= is_hidden_change(&p->steps[i]);
+    if (!has_any)
+        return 0;
+    struct cluster_members loaded = {0};
+    if (!p->context.target)
+        loaded =
+            members_load(p->context.site, p->cluster, json_get_str(p->args, "cluster"), MEMBERS_FOR_ACCOUNTS);
+    const struct cluster_members *members = p->context.target ? p->context.members : &loaded;
+    struct err why = {ERR_IO, "no catalogue carries users and rules"};
+    int rc = members->count == 0 && members_first_absent(&p->members) ? why.code : 0;
+    for (uint32_t i = 0; i < members->catalogue_count && rc == 0; i++)
+        rc = send_hidden_in(p, members, i, &why);
+    members_release(&loaded);
+    if (rc == 0)
+        return 0;
+    for (uint32_t i = 0; i < p->count; i++)
+        if (is_hidden_change(&p->steps[i]))
+            p->steps[i].result = STEP_UNKNOWN;
+    if (p->context.target && !str_starts(str_of(p->steps->subject), OBJECT_TOPIC))
+        return err_set(err, ERR_IO, "repeat this, with another Super user's key if it has revoked yours: %s",
+                       why.text);
+    return err_set(err, ERR_IO, "the groups that are down may not get this change: %s", why.text);
 }

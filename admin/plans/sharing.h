@@ -9,17 +9,16 @@
 
 #include "admin/plans/plan.h"
 
-/* These are plan_make and plan_apply for a plan for all groups (no context.target), absent members included. */
-int sharing_make_plan(const struct plan_context *context, plan_preview *preview, struct str args,
-                      struct plan **out, struct err *err) MUSTCHECK;
-int sharing_apply_plan(struct plan *p, struct err *err) MUSTCHECK;
-
 /* Works out what to share for plans that have the same context.members. An absent member's step that cannot be
  * carried becomes STEP_NOT_TRIED, and its plan warns "groupDown". The plans are lent, and their steps must stay. */
 struct sharing *sharing_prepare(struct plan *const *plans, uint32_t count);
 /* Call this only if all running groups made the change. It gives the absent members' steps their results, and fails
  * only if one of those was not carried. */
 int sharing_send(struct sharing *sharing, struct err *err) MUSTCHECK;
-void sharing_free(struct sharing *sharing);
+void sharing_free(struct sharing *sharing); /* NULL is allowed */
+
+/* Shares the hidden steps (plan.h) of a plan that was applied. A direct plan stands for those of all running groups.
+ * It fails only if a member is absent, and then their result is STEP_UNKNOWN. */
+int sharing_send_hidden(struct plan *p, struct err *err) MUSTCHECK;
 
 #endif

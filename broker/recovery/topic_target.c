@@ -7,6 +7,7 @@
 
 #include "admin/messages/refill.h"
 #include "admin/operations.h"
+#include "admin/plans/runner.h"
 #include "admin/scaling/static_topics.h"
 #include "admin/static_layout.h"
 #include "broker/state/static/static.h"
@@ -88,11 +89,11 @@ static int make_static(const struct topic_target *t, int64_t queues, struct err 
     jw_put_i64(&w, "queues", queues);
     jw_put_bool(&w, "convert", true);
     jw_end_object(&w);
-    struct plan *plan;
-    int rc = plan_make(&(struct plan_context){.site = t->cluster->site, .steps_max = STATIC_PIECES_MAX},
-                       preview_update_static_topic, buf_str(args.b), &plan, err);
-    rc = rc != 0 ? rc : plan_apply(plan, err);
-    plan_free(plan);
+    struct runner runner = {.context = {.site = t->cluster->site, .steps_max = STATIC_PIECES_MAX},
+                            .preview = preview_update_static_topic,
+                            .args = buf_str(args.b)};
+    int rc = runner_run(&runner, err);
+    runner_release(&runner);
     bld_drop(&args);
     return rc;
 }

@@ -10,9 +10,8 @@
 
 #include <stdio.h>
 
-#include "admin/plans/accounts.h"
 #include "admin/plans/messages.h"
-#include "admin/plans/sharing.h"
+#include "admin/plans/runner.h"
 #include "admin/plans/undo.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -256,9 +255,7 @@ static void record_and_apply(struct api_request *rq, struct proposal *p)
         return;
     }
     hold(rq, NULL);
-    p->failure.code = sharing_apply_plan(p->plan, &p->failure);
-    if (p->failure.code == 0)
-        p->failure.code = accounts_share(p->plan, &p->failure);
+    p->failure.code = runner_apply(&(struct runner){.plan = p->plan}, &p->failure);
     p->stage = PROPOSAL_ENDED;
     LOG_INFO("plan applied", "id=%s user=%s action=%s result=%s", p->id, rq->user, p->wish.action->name,
              proposal_result(p));

@@ -3,7 +3,7 @@
 
 #include <stdio.h>
 
-#include "admin/plans/sharing.h"
+#include "admin/plans/runner.h"
 #include "admin/plans/undo.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -74,19 +74,19 @@ static void warn_of_absent(struct site site, struct plan *plan)
 
 int proposal_make(struct site site, const struct wish *wish, struct proposal **out, struct err *err)
 {
-    struct plan *plan;
+    struct runner runner = {.context = {.site = site, .steps_max = PROPOSAL_STEPS_MAX, .shares = true},
+                            .preview = wish->action->preview,
+                            .args = buf_str(wish->input)};
     *out = NULL;
-    int rc = sharing_make_plan(
-        &(struct plan_context){.site = site, .steps_max = PROPOSAL_STEPS_MAX, .shares = true},
-        wish->action->preview, buf_str(wish->input), &plan, err);
+    int rc = runner_plan(&runner, err);
     if (rc != 0)
         return rc;
     struct proposal *p = *out = mem_new(1, sizeof *p);
-    *p = (struct proposal){.wish = *wish, .plan = plan, .wall_ms = clock_wall_ms()};
+    *p = (struct proposal){.wish = *wish, .plan = runner.plan, .wall_ms = clock_wall_ms()};
     buf_ref(wish->args);
     buf_ref(wish->input);
     snprintf(p->id, sizeof p->id, "%016llx", (unsigned long long)rng_entropy());
-    warn_of_absent(site, plan);
+    warn_of_absent(site, p->plan);
     assess(p);
     return 0;
 }

@@ -18,16 +18,19 @@ void following_print_missed(struct admin *a, const char *member)
     a->exit_status = EXIT_FAILURE;
 }
 
-static void print_member(struct admin *a, const struct plan *p, const char *member)
+static void print_member(struct admin *a, const struct runner *r, const char *member)
 {
     bool follows = false, is_missed = false;
-    for (uint32_t i = 0; i < p->count; i++) {
-        const struct step *s = &p->steps[i];
-        if (strcmp(s->broker, member) != 0 || s->result == STEP_UNCHANGED)
-            continue;
-        ENSURE(s->is_absent);
-        is_missed |= s->result == STEP_NOT_TRIED || s->result == STEP_UNKNOWN;
-        follows |= s->result == STEP_FOLLOWING || a->dry_run;
+    uint32_t at = 0;
+    for (const struct plan *p; (p = runner_next_plan(r, &at));) {
+        follows |= share_names_has(&p->following, member);
+        for (const struct step *s = p->steps; s < p->steps + p->count; s++) {
+            follows |= s->kind->is_hidden && a->dry_run;
+            if (strcmp(s->broker, member) != 0 || s->result == STEP_UNCHANGED)
+                continue;
+            is_missed |= s->result == STEP_NOT_TRIED || s->result == STEP_UNKNOWN;
+            follows |= s->result == STEP_FOLLOWING || a->dry_run;
+        }
     }
     if (is_missed)
         following_print_missed(a, member);
@@ -43,14 +46,18 @@ static void print_kept(struct admin *a, const char *what)
     a->exit_status = EXIT_FAILURE;
 }
 
-void following_print_plan(struct admin *a, const struct plan *p)
+void following_print_change(struct admin *a, const struct runner *r, int rc)
 {
-    const struct cluster_members *members = p->context.members;
-    for (uint32_t i = 0; members && i < members->count; i++)
-        if (members->at[i].is_absent)
-            print_member(a, p, members->at[i].group.name);
-    if (plan_warns(p, "readQueuesStay"))
+    const struct cluster_members *members = r->targets ? &r->members : &r->plan->members;
+    bool is_shared = rc == 0 || !r->targets;
+    for (uint32_t i = 0; i < members->count; i++) {
+        if (members->at[i].is_absent && is_shared)
+            print_member(a, r, members->at[i].group.name);
+        else if (members->at[i].is_absent)
+            following_print_missed(a, members->at[i].group.name);
+    }
+    if (is_shared && runner_warns(r, "readQueuesStay"))
         print_kept(a, "read queues");
-    if (plan_warns(p, "offsetsStay"))
+    if (is_shared && runner_warns(r, "offsetsStay"))
         print_kept(a, "offsets");
 }

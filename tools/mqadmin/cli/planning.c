@@ -1,7 +1,9 @@
-/* planning.c - see planning.h. */
+/* planning.c - gives the runner of changes its input, and prints what it does; see planning.h. */
 #include "tools/mqadmin/cli/planning.h"
 
-#include "admin/plans/sharing.h"
+#include <stdlib.h>
+
+#include "common/auth/credentials.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/ask.h"
@@ -24,14 +26,14 @@ static const struct {
      "Each key keeps its order: new messages wait until the groups have consumed the old ones."},
     {"retires", "The queues that go stay readable until every group has consumed them."},
     {"retentionShorter", "Messages may expire sooner. A longer reserve.time does not bring them back."},
-    {"batchQueue", "queue.type=BatchCQ is only a label here: "
-                   "every topic takes batches, and indexes each of their messages."},
     {"orderNotTold",
      "The topic's orderTopicConf may still have the old number of queues: see updateOrderConf."},
     {"topicNotThere", "Broker groups that lack the topic do not get it, because only attributes are named. "
                       "To add it to one, name its broker with -b."},
     {"groupUnread", "The key may not read the group. Its other settings get their defaults on "
                     "RocketMQ or LedgerMQ before 0.7.0."},
+    {"batchQueue", "queue.type=BatchCQ is only a label here: "
+                   "every topic takes batches, and indexes each of their messages."},
     {"subjectMissing", "A broker group has no such topic or user (* is not a wildcard). The quota applies "
                        "there once it exists."},
     {"converts",
@@ -85,28 +87,87 @@ int planning_check_reach(const struct plan *p, struct err *err)
     return 0;
 }
 
+/* ---- the runner's hooks ---- */
+
+static void show(struct runner *runner, const struct plan *p)
+{
+    const struct admin *a = ((struct planning *)runner)->admin;
+    if (runner->targets)
+        effects_print_changes(a, p);
+    effects_print_deletions(a, p);
+}
+
+static void print_done(struct runner *runner, const struct plan *p)
+{
+    struct planning *c = (struct planning *)runner;
+    const char *address = p->context.target->replicas[0].address;
+    if (c->report)
+        c->report(c->admin, p, address);
+    else if (c->before)
+        report_done(c->admin, address, "%s%s%s", c->before, address, c->after);
+}
+
+static void print_failure(struct runner *runner, const struct err *why)
+{
+    escape_fprintf(stderr, "mqadmin: %s: %s\n", ((struct planning *)runner)->admin->verb->name, why->text);
+}
+
+/* ---- running ---- */
+
+void planning_open(struct admin *a, struct planning *c)
+{
+    static const struct runner_hooks hooks = {.show = show, .done = print_done, .failed = print_failure};
+    jw_end_object(&c->args.w);
+    c->admin = a;
+    c->runner.context.site = admin_site(a);
+    c->runner.context.steps_max = PLANNING_STEPS_MAX;
+    c->runner.args = admin_out_text(&c->args);
+    c->runner.is_of_accounts = a->verb->flags & VERB_SHARES_ACCOUNTS;
+    c->runner.caller = a->dry_run ? NULL : credentials_of(asker_loop(a->asker));
+    c->runner.hooks = &hooks;
+}
+
+void planning_release(struct planning *c)
+{
+    runner_release(&c->runner);
+    free(c->targets);
+    bld_drop(&c->args.text);
+}
+
 int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
                  void (*report)(struct admin *a, const struct plan *p), struct err *err)
 {
-    jw_end_object(&args->w);
-    struct plan *p;
-    int rc = sharing_make_plan(
-        &(struct plan_context){.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX, .shares = true},
-        preview, admin_out_text(args), &p, err);
-    bld_drop(&args->text);
-    rc = rc != 0 ? rc : planning_check_reach(p, err);
-    if (rc != 0) {
-        plan_free(p);
-        return rc;
+    struct planning c = {.runner = {.context.shares = true, .preview = preview}, .args = *args};
+    c.args.w.out = &c.args.text;
+    args->text = (struct bld){0};
+    planning_open(a, &c);
+    int rc = runner_plan(&c.runner, err);
+    rc = rc != 0 ? rc : planning_check_reach(c.runner.plan, err);
+    if (rc == 0) {
+        runner_show(&c.runner);
+        rc = a->dry_run ? 0 : runner_apply(&c.runner, err);
+        planning_warn(c.runner.plan);
+        following_print_change(a, &c.runner, rc);
+        report(a, c.runner.plan);
+        if (a->dry_run)
+            report_note(a, "dry run: nothing was changed\n");
     }
-    effects_print_deletions(a, p);
-    if (!a->dry_run)
-        rc = sharing_apply_plan(p, err);
-    planning_warn(p);
-    following_print_plan(a, p);
-    report(a, p);
-    if (a->dry_run)
-        report_note(a, "dry run: nothing was changed\n");
-    plan_free(p);
+    planning_release(&c);
+    return rc;
+}
+
+int planning_run_direct(struct admin *a, struct planning *c, struct err *err)
+{
+    planning_open(a, c);
+    int rc = admin_targets(a, &c->targets, err);
+    c->runner.targets = c->targets;
+    rc = rc != 0 ? rc : runner_run(&c->runner, err);
+    if (c->runner.has_begun)
+        following_print_change(a, &c->runner, rc);
+    /* updateTopic tells of the phases of a resize in its own words. */
+    for (size_t i = 0; i < sizeof warnings / sizeof warnings[0] && c->runner.plan; i++)
+        if (runner_warns(&c->runner, warnings[i].code) && strcmp(warnings[i].code, "keepsOrder") != 0 &&
+            strcmp(warnings[i].code, "retires") != 0)
+            planning_print_warning(warnings[i].code);
     return rc;
 }

@@ -1,8 +1,8 @@
-/* planning.h - for verbs that run the console's plans (admin/plans); --dry-run is the preview. */
+/* planning.h - connects the runner of changes (admin/plans/runner.h) to the terminal. */
 #ifndef TOOLS_MQADMIN_PLANNING_H
 #define TOOLS_MQADMIN_PLANNING_H
 
-#include "admin/plans/plan.h"
+#include "admin/plans/runner.h"
 #include "tools/mqadmin/cli/report.h"
 
 #define PLANNING_FLAGS     (VERB_CHANGES | VERB_PLANS | VERB_NAMESRV)
@@ -10,13 +10,34 @@
 #define DISCARD_OPTION \
     {'D', "discard", OPT_FLAG, "remove queues even if reserve.time or compaction keeps their messages"}
 
-/* Begin the object of a plan's arguments. planning_run ends and frees it. */
+/* A subcommand's change. The caller sets runner.preview, and begins `args`. */
+struct planning {
+    struct runner runner;
+    struct admin_out args;
+    /* These are printed before and after the address of each group that has applied a direct plan, unless NULL. */
+    const char *before, *after;
+    void (*report)(struct admin *a, const struct plan *p, const char *address); /* or this prints that line */
+
+    struct admin *admin;
+    struct route *targets;
+};
+
+/* Begins the object of a plan's arguments. */
 void planning_begin(struct admin_out *args);
 /* The option `letter` as the argument `key`, if it is given. */
 void planning_put(const struct admin *a, struct admin_out *args, const char *key, char letter);
-/* Make the plan, apply it unless this is a dry run, and `report` it, also after a step has failed. */
+
+/* Runs one plan for all groups, and `report`s it, also after a step has failed. A dry run only makes and shows it.
+ * It ends and frees `args`. */
 int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
                  void (*report)(struct admin *a, const struct plan *p), struct err *err) MUSTCHECK;
+/* Runs a direct plan at each group that -b or -c name. A dry run applies them too, and dry_run.h holds their requests
+ * back. Call planning_release afterwards in any case. */
+int planning_run_direct(struct admin *a, struct planning *c, struct err *err) MUSTCHECK;
+void planning_release(struct planning *c);
+
+/* For a command that has more to do between the runner's stages. It ends `args`, and sets up `runner`. */
+void planning_open(struct admin *a, struct planning *c);
 /* Fails if the catalogue cannot carry a step to a member that is down. */
 int planning_check_reach(const struct plan *p, struct err *err) MUSTCHECK;
 /* Prints the plan's warnings on stderr. */

@@ -61,17 +61,11 @@ static int complete_user(struct step *s, const struct definition *d, struct err 
 }
 
 /* An account whose entry names broker groups must not reach the others. */
-static int share_accounts(struct comparison *c, struct err *err)
+static bool is_local(const struct comparison *c, const struct step *s)
 {
-    for (uint32_t i = 0; i < c->plan->count; i++) {
-        struct step *s = &c->plan->steps[i];
-        struct step_key key = steps_key(s);
-        const struct definition *d = file_find(&c->file, key.section, key.name, NULL);
-        if (is_of_account(s) && d && json_get(d->node, "brokers"))
-            s->result = STEP_NOT_TRIED;
-    }
-    plan_keep(c->plan, is_needed);
-    return accounts_share(c->plan, err);
+    struct step_key key = steps_key(s);
+    const struct definition *d = file_find(&c->file, key.section, key.name, NULL);
+    return d && json_get(d->node, "brokers");
 }
 
 /* If a topic has an orderTopicConf, Java's producers send to exactly the groups in it. */
@@ -97,12 +91,13 @@ int carry_out(struct comparison *c, const struct static_changes *statics, struct
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         if (p->steps[i].kind == &user_kind && p->steps[i].after)
             rc = complete_user(&p->steps[i], steps_definition(&c->file, &p->steps[i]), err);
+    for (uint32_t i = 0; i < p->count; i++)
+        p->steps[i].is_local = is_local(c, &p->steps[i]);
     compare_order(p);
-    rc = rc != 0 ? rc : sharing_apply_plan(p, err);
+    rc = rc != 0 ? rc : runner_apply(&(struct runner){.plan = p}, err);
     for (uint32_t i = 0; i < p->count; i++)
         if (p->steps[i].kind == &topic_kind && p->steps[i].result == STEP_DONE)
             follow_order(p, &p->steps[i]);
-    rc = rc != 0 ? rc : share_accounts(c, err);
     for (uint32_t i = 0; i < statics->count && rc == 0; i++)
         rc = static_queues_create(c, statics->at[i].topic, err);
     return rc;

@@ -1,7 +1,6 @@
 /* static_queues.c - runs one plan for each static topic. Queues that exist stay where they are. */
 #include "tools/mqadmin/definitions/static_queues.h"
 
-#include "admin/plans/sharing.h"
 #include "admin/plans/topics.h"
 #include "admin/scaling/static_topics.h"
 #include "admin/static_layout.h"
@@ -43,21 +42,27 @@ static void begin_arguments(struct admin_out *args, const struct definition *top
     jw_put_cstr(&args->w, "topic", topic->name);
 }
 
-static int make_plan(const struct comparison *c, const struct plan *preceding, plan_preview *preview,
-                     struct admin_out *args, struct plan **out, struct err *err)
+/* With `preceding` it only makes the plan, and prints its warnings. */
+static int run_plan(const struct comparison *c, const struct plan *preceding, plan_preview *preview,
+                    struct admin_out *args, struct err *err)
 {
     jw_end_object(&args->w);
-    struct plan_context context = {.site = c->plan->context.site,
-                                   .steps_max = PLANNING_STEPS_MAX,
-                                   .shares = true,
-                                   .preceding = preceding};
-    int rc = sharing_make_plan(&context, preview, admin_out_text(args), out, err);
+    struct runner runner = {.context = {.site = c->plan->context.site,
+                                        .steps_max = PLANNING_STEPS_MAX,
+                                        .shares = true,
+                                        .preceding = preceding},
+                            .preview = preview,
+                            .args = admin_out_text(args)};
+    int rc = preceding ? runner_plan(&runner, err) : runner_run(&runner, err);
+    if (rc == 0 && preceding)
+        planning_warn(runner.plan);
+    runner_release(&runner);
     bld_drop(&args->text);
     return rc;
 }
 
 static int plan_queues(const struct comparison *c, const struct plan *preceding,
-                       const struct definition *topic, struct plan **out, struct err *err)
+                       const struct definition *topic, struct err *err)
 {
     struct bld brokers = bld_of(PLAN_TEXT_MAX_BYTES);
     for (const struct json *b = json_first(topic->node, "brokers"); b; b = b->next)
@@ -71,17 +76,12 @@ static int plan_queues(const struct comparison *c, const struct plan *preceding,
     else
         jw_put_str(&args.w, "clusters", json_get_str(c->plan->args, "cluster"));
     bld_drop(&brokers);
-    return make_plan(c, preceding, preview_update_static_topic, &args, out, err);
+    return run_plan(c, preceding, preview_update_static_topic, &args, err);
 }
 
 int static_queues_check(const struct comparison *c, const struct definition *topic, struct err *err)
 {
-    struct plan *p;
-    int rc = plan_queues(c, c->plan, topic, &p, err);
-    if (rc == 0)
-        planning_warn(p);
-    plan_free(p);
-    return rc;
+    return plan_queues(c, c->plan, topic, err);
 }
 
 /* A group takes queues only of a writable topic, so another permission is set afterwards. */
@@ -93,19 +93,12 @@ static int set_permission(const struct comparison *c, const struct definition *t
     jw_put_object(&args.w, "settings");
     jw_put_i64(&args.w, "perm", perm);
     jw_end_object(&args.w);
-    struct plan *p;
-    int rc = make_plan(c, NULL, preview_change_topic, &args, &p, err);
-    rc = rc != 0 ? rc : sharing_apply_plan(p, err);
-    plan_free(p);
-    return rc;
+    return run_plan(c, NULL, preview_change_topic, &args, err);
 }
 
 int static_queues_create(const struct comparison *c, const struct definition *topic, struct err *err)
 {
-    struct plan *p;
-    int rc = plan_queues(c, NULL, topic, &p, err);
-    rc = rc != 0 ? rc : plan_apply(p, err);
-    plan_free(p);
+    int rc = plan_queues(c, NULL, topic, err);
     struct json_doc *settings = value_parse(topic->settings);
     int64_t perm = json_get_i64(json_root(settings), "perm", PERM_WRITE);
     json_free(settings);

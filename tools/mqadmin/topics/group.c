@@ -1,10 +1,10 @@
 /* group.c - consumer groups: make, change, show and delete them. */
 #include <stdlib.h>
 
+#include "admin/plans/direct.h"
 #include "common/json/json_put.h"
-#include "tools/mqadmin/cli/accounts_change.h"
-#include "tools/mqadmin/cli/change.h"
 #include "tools/mqadmin/cli/each.h"
+#include "tools/mqadmin/cli/planning.h"
 #include "tools/mqadmin/topics/topic_change.h"
 
 #define GROUP_NAME_SIZE  256
@@ -107,20 +107,21 @@ static int put_config(const struct admin *a, struct jw *w, struct err *err)
 
 static int update_sub_group(struct admin *a, struct err *err)
 {
-    struct change c = {
-        .preview = preview_direct_group, .before = "create subscription group to ", .after = " success."};
+    struct planning c = {.runner.preview = preview_direct_group,
+                         .before = "create subscription group to ",
+                         .after = " success."};
     planning_begin(&c.args);
     int rc = put_config(a, &c.args.w, err);
-    rc = rc != 0 ? rc : change_run(a, &c, err);
+    rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
     if (rc == 0) {
         struct admin_out sent;
         admin_out_begin(&sent);
-        direct_write_group(&sent.w, c.first);
+        direct_write_group(&sent.w, c.runner.plan);
         report_note(a, "SubscriptionGroupConfig%.*s\n", (int)admin_out_text(&sent).len,
                     admin_out_text(&sent).p);
         bld_drop(&sent.text);
     }
-    change_release(&c);
+    planning_release(&c);
     return rc;
 }
 
@@ -208,24 +209,15 @@ static int set_consume_mode(struct admin *a, struct err *err)
         return err_set(err, ERR_INVALID, "-m %s: PULL or POP is wanted", mode);
     int64_t shared;
     int rc = admin_number(a, 'q', 0, 0, INT32_MAX, &shared, err);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, SET_MESSAGE_REQUEST_MODE, 0, false);
-    struct admin_out body;
-    admin_out_begin(&body);
-    jw_object(&body.w);
-    jw_put_cstr(&body.w, "topic", admin_value(a, 't'));
-    jw_put_cstr(&body.w, "consumerGroup", admin_value(a, 'g'));
-    jw_put_cstr(&body.w, "mode", mode);
-    jw_put_i64(&body.w, "popShareQueueNum", shared);
-    jw_end_object(&body.w);
-    struct errand errand = {&q, admin_out_text(&body), "set consume mode to ", " success."};
-    struct accounts_change change = {
-        .tell = each_tell, .arg = &errand, .object = {.prefix = OBJECT_TOPIC, .name = admin_value(a, 't')}};
-    if (rc == 0) {
-        share_names_add(&change.object.fields, FIELD_MODE, str_of(admin_value(a, 'g')));
-        rc = accounts_change_run(a, &change, err);
-    }
-    bld_drop(&body.text);
+    struct planning c = {
+        .runner.preview = preview_direct_mode, .before = "set consume mode to ", .after = " success."};
+    planning_begin(&c.args);
+    planning_put(a, &c.args, "topic", 't');
+    planning_put(a, &c.args, "consumerGroup", 'g');
+    planning_put(a, &c.args, "mode", 'm');
+    jw_put_i64(&c.args.w, "popShareQueueNum", shared);
+    rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
+    planning_release(&c);
     return rc;
 }
 
@@ -301,12 +293,13 @@ static int delete_sub_group(struct admin *a, struct err *err)
     int rc = admin_bool(a, 'r', false, &offsets, err);
     char done[GROUP_NAME_SIZE + 64];
     snprintf(done, sizeof done, "delete subscription group [%s] from broker [", admin_value(a, 'g'));
-    struct change c = {.preview = preview_direct_delete_group, .before = done, .after = "] success."};
+    struct planning c = {
+        .runner.preview = preview_direct_delete_group, .before = done, .after = "] success."};
     planning_begin(&c.args);
     planning_put(a, &c.args, "group", 'g');
     jw_put_bool(&c.args.w, "offsets", offsets);
-    rc = rc != 0 ? rc : change_run(a, &c, err);
-    change_release(&c);
+    rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
+    planning_release(&c);
     if (rc != 0 || admin_has(a, 'b'))
         return rc;
     rc = delete_own_topic(a, RETRY_PREFIX, err);

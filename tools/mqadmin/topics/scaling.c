@@ -195,9 +195,11 @@ static bool has_same_steps(const struct plan *a, const struct plan *b)
 /* Makes one plan and applies it. Sets *may_pass if a failure may be one of an election. */
 static int run_round(struct admin *a, struct run *r, bool *may_pass, struct err *err)
 {
-    struct plan *p;
-    int rc = plan_make(&(struct plan_context){.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX},
-                       r->preview, admin_out_text(&r->args), &p, err);
+    struct runner runner = {.context = {.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX},
+                            .preview = r->preview,
+                            .args = admin_out_text(&r->args)};
+    int rc = runner_plan(&runner, err);
+    struct plan *p = runner.plan;
     *may_pass = is_unanswered(a, rc);
     if (rc != 0)
         return rc;
@@ -213,7 +215,7 @@ static int run_round(struct admin *a, struct run *r, bool *may_pass, struct err 
         show_outlook(p, stderr, true);
         r->told_ms = clock_mono_ms();
     }
-    rc = a->dry_run ? 0 : plan_apply(p, err);
+    rc = a->dry_run ? 0 : runner_apply(&runner, err);
     r->was_applied = rc == 0;
     *may_pass = !asker_was_denied(a->asker); /* A broker refuses a move while its target has no leader. */
     r->is_done = rc == 0 && (r->last_phase ? has_reached(p, r->last_phase) : true);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "admin/operations.h"
+#include "admin/plans/direct.h"
 #include "admin/plans/reserve_spelling.h"
 #include "admin/plans/topics.h"
 #include "admin/queue_order.h"
@@ -12,9 +13,9 @@
 #include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
-#include "tools/mqadmin/cli/change.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/files.h"
+#include "tools/mqadmin/cli/planning.h"
 
 #define GRACE_MAX_S       3600
 #define UNIT_SYS_FLAG     1
@@ -68,9 +69,9 @@ static void put_attributes(struct str list, struct jw *w)
     bld_drop(&spelt);
 }
 
-static int put_order(struct admin *a, const struct change *c, int64_t queues, struct err *err)
+static int put_order(struct admin *a, const struct planning *c, int64_t queues, struct err *err)
 {
-    struct route *groups = change_all_groups(c);
+    struct route *groups = runner_all_groups(&c->runner);
     struct bld text = bld_of(ADMIN_BODY_MAX);
     int rc = queue_order_set(admin_site(a), admin_value(a, 't'), groups, queues, &text, err);
     struct str order = value_text(&text);
@@ -93,38 +94,38 @@ static void report_config(struct admin *a, const struct topic_config *t)
 }
 
 /* A group that has just got the topic may have inherited the order flag, which the plan does not know. */
-static void follow_inherited(struct admin *a, const struct change *c, struct topic_config *t)
+static void follow_inherited(struct admin *a, const struct planning *c, struct topic_config *t)
 {
-    const struct step *s = c->first->steps;
+    const struct step *s = c->runner.plan->steps;
     struct remoting_out q;
     struct json_doc *doc;
     struct err ignored; /* RocketMQ 4 does not know this request, and inherits nothing. */
     request_about_topic(&q, GET_TOPIC_CONFIG, str_of(s->topic));
     if (!admin_has(a, 'b') || admin_has(a, 'o') || a->dry_run || s->before || s->is_before_unknown ||
-        admin_group_json(a, c->groups->brokers, &q, &doc, &ignored) != 0)
+        admin_group_json(a, c->targets->brokers, &q, &doc, &ignored) != 0)
         return;
     t->order = topic_config_of(json_root(doc), 0).order;
     json_free(doc);
     if (t->order && t->perm & PERM_WRITE &&
         (a->namesrv.count == 0 ||
-         queue_order_extend(admin_site(a), s->topic, c->groups->brokers, t->write_queues, &ignored) != 0))
+         queue_order_extend(admin_site(a), s->topic, c->targets->brokers, t->write_queues, &ignored) != 0))
         planning_print_warning("orderNotTold");
 }
 
-static void report_result(struct admin *a, const struct change *c, int64_t grace_s)
+static void report_result(struct admin *a, const struct planning *c, int64_t grace_s)
 {
-    struct json_doc *after = value_parse(c->first->steps->after);
+    struct json_doc *after = value_parse(c->runner.plan->steps->after);
     struct topic_config t = topic_config_of(json_root(after), 0);
     json_free(after);
     follow_inherited(a, c, &t);
     report_config(a, &t);
-    if (change_warns(c, "keepsOrder"))
+    if (runner_warns(&c->runner, "keepsOrder"))
         report_note(
             a,
             "Keys keep their order if producers choose hash %% queues and know the route within %" PRId64
             " s; see resizeStatus.\n",
             grace_s);
-    if (change_warns(c, "retires"))
+    if (runner_warns(&c->runner, "retires"))
         report_note(a, "The other read queues go when all groups have consumed them; see resizeStatus.\n");
 }
 
@@ -160,7 +161,8 @@ static int update_topic(struct admin *a, struct err *err)
         return rc;
     if (t.order && a->namesrv.count == 0)
         return err_set(err, ERR_INVALID, "-o true wants -n: nameservers keep the order of the queues");
-    struct change c = {.preview = preview_direct_topic, .needs_all = may_resize(a), .report = report_update};
+    struct planning c = {
+        .runner.preview = preview_direct_topic, .runner.needs_all = may_resize(a), .report = report_update};
     planning_begin(&c.args);
     planning_put(a, &c.args, "topic", 't');
     if (admin_has(a, 'a'))
@@ -170,13 +172,13 @@ static int update_topic(struct admin *a, struct err *err)
     jw_put_bool(&c.args.w, "keepOrder", admin_has(a, 'K'));
     jw_put_bool(&c.args.w, "force", admin_has(a, 'F'));
     jw_put_bool(&c.args.w, "discard", admin_has(a, 'D'));
-    rc = change_run(a, &c, err);
-    bool is_ordinary = rc == 0 && topics_static_queues(c.first->steps->after) == 0;
+    rc = planning_run_direct(a, &c, err);
+    bool is_ordinary = rc == 0 && topics_static_queues(c.runner.plan->steps->after) == 0;
     if (is_ordinary && t.order)
         rc = put_order(a, &c, t.write_queues, err);
     if (is_ordinary && rc == 0)
         report_result(a, &c, grace_s);
-    change_release(&c);
+    planning_release(&c);
     return rc;
 }
 
@@ -247,12 +249,12 @@ static const struct admin_verb resize_status_verb = {
 
 int admin_submit_list(struct admin *a, plan_preview *preview, const char *done, struct err *err)
 {
-    struct change c = {.preview = preview, .before = done, .after = " success."};
+    struct planning c = {.runner.preview = preview, .before = done, .after = " success."};
     planning_begin(&c.args);
     jw_put_bool(&c.args.w, "discard", admin_has(a, 'D'));
     int rc = files_read_list(a, "list", &c.args.w, err);
-    rc = rc != 0 ? rc : change_run(a, &c, err);
-    change_release(&c);
+    rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
+    planning_release(&c);
     return rc;
 }
 
@@ -285,12 +287,12 @@ static int update_topic_perm(struct admin *a, struct err *err)
     int rc = admin_number(a, 'p', 0, 0, TOPIC_PERM_ALL, &perm, err);
     if (rc != 0)
         return rc;
-    struct change c = {.preview = preview_direct_perm, .report = report_perm};
+    struct planning c = {.runner.preview = preview_direct_perm, .report = report_perm};
     planning_begin(&c.args);
     planning_put(a, &c.args, "topic", 't');
     put_named_settings(a, &(struct topic_config){.perm = perm}, &c.args.w);
-    rc = change_run(a, &c, err);
-    change_release(&c);
+    rc = planning_run_direct(a, &c, err);
+    planning_release(&c);
     return rc;
 }
 
@@ -308,11 +310,11 @@ static const struct admin_verb update_topic_perm_verb = {
 int admin_delete_topic(struct admin *a, const char *topic, struct err *err)
 {
     const char *cluster = admin_value(a, 'c');
-    struct change c = {.preview = preview_direct_delete_topic};
+    struct planning c = {.runner.preview = preview_direct_delete_topic};
     planning_begin(&c.args);
     jw_put_cstr(&c.args.w, "topic", topic);
-    int rc = change_run(a, &c, err);
-    change_release(&c);
+    int rc = planning_run_direct(a, &c, err);
+    planning_release(&c);
     if (rc != 0)
         return rc;
     report_done(a, cluster, "delete topic [%s] from cluster [%s] success.", topic, cluster);
