@@ -10,6 +10,7 @@
 #include "admin/static_layout.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/protocol/attribute_names.h"
 
 #define BATCH_BYTES   (128u << 10) /* A batch is sent before it grows beyond this, unless it has one message. */
 #define WAITING_BYTES (16u << 20) /* It limits the batches of all queues together. */
@@ -122,7 +123,7 @@ static int note_live(void *arg, const struct scan_queue *q, const struct stored 
 
 bool refill_config_is_compacted(const struct json *config)
 {
-    return str_is(json_get_str(json_get(config, "attributes"), "cleanup.policy"), "COMPACTION");
+    return str_is(json_get_str(json_get(config, "attributes"), ATTR_CLEANUP_POLICY), "COMPACTION");
 }
 
 static struct destination describe(const struct refill *r, struct scan_queue *q)

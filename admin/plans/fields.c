@@ -8,6 +8,7 @@
 #include "admin/static_layout.h"
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/protocol/quota.h"
 
 #define OBJECTS_AT_ONCE 100u /* So many of the longest values fit into one response. */
@@ -138,7 +139,7 @@ static void write_quota(struct jw *w, struct str limits)
 {
     jw_object(w);
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-        jw_put_str(w, quota_limit_name(i), str_cut(&limits, ' '));
+        jw_put_str(w, model_quota_name(i), str_cut(&limits, ' '));
     jw_end_object(w);
 }
 

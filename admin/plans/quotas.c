@@ -6,6 +6,7 @@
 #include "admin/plans/fields.h"
 #include "admin/plans/named.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/protocol/quota.h"
 #include "common/text/spelling.h"
 #include "common/text/user_file.h"
@@ -17,7 +18,7 @@
 static void read_limits(const struct json *object, int64_t limits[QUOTA_LIMITS])
 {
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-        limits[i] = json_get_i64(object, quota_limit_name(i), 0);
+        limits[i] = json_get_i64(object, model_quota_name(i), 0);
 }
 
 static void parse_limits(const char *value, int64_t limits[QUOTA_LIMITS])
@@ -38,7 +39,7 @@ static void set_value(char **value, const int64_t limits[QUOTA_LIMITS])
     struct jw w = jw_of(&text);
     jw_object(&w);
     for (size_t i = 0; i < QUOTA_LIMITS; i++)
-        jw_put_i64(&w, quota_limit_name(by_name[i]), limits[by_name[i]]);
+        jw_put_i64(&w, model_quota_name(by_name[i]), limits[by_name[i]]);
     jw_end_object(&w);
     ENSURE(value_take(value, &text));
 }
@@ -59,14 +60,14 @@ static int parse_limit(enum quota_limit limit, struct str text, int64_t *out, st
     return err_set(err, ERR_INVALID,
                    "%s must be a whole number from 0 (no limit) to %" PRId64
                    " in plain digits%s, not \"%.*s\"",
-                   quota_limit_name(limit), QUOTA_LIMIT_MAX, is_size ? " or a size such as 10m" : "",
+                   model_quota_name(limit), QUOTA_LIMIT_MAX, is_size ? " or a size such as 10m" : "",
                    (int)MIN(text.len, QUOTED_MAX), text.p ? text.p : "");
 }
 
 static int change_limit(const struct json *member, int64_t limits[QUOTA_LIMITS], struct err *err)
 {
     enum quota_limit i = 0;
-    while (i < QUOTA_LIMITS && !str_is(member->key, quota_limit_name(i)))
+    while (i < QUOTA_LIMITS && !str_is(member->key, model_quota_name(i)))
         i++;
     if (i == QUOTA_LIMITS)
         return err_set(err, ERR_INVALID, "\"%.*s\" is not messagesPerSecond, bytesPerSecond or connections",
@@ -126,7 +127,7 @@ static int write_quota(struct plan *p, struct step *s, uint32_t count, struct er
     remoting_request(&request, REMOTING_JSON, UPDATE_QUOTA, 0, false);
     remoting_put_str(&request, "subject", str_of(s->subject));
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-        remoting_put_i64(&request, quota_limit_name(i), limits[i]);
+        remoting_put_i64(&request, model_quota_name(i), limits[i]);
     return plan_tell(p, s->broker, &request, STR(""), NULL, err);
 }
 

@@ -6,11 +6,9 @@
 #define CLIENT_ADMIN_PLANS_VALUE_H
 
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 
 #define VALUE_MAX_BYTES (64u << 10)
-
-/* In a static topic's value this member takes the place of the two numbers of queues. */
-#define STATIC_KEY "staticQueues"
 
 /* Each of these frees what *value was. */
 void value_set(char **value, const char *json);

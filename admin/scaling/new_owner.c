@@ -9,9 +9,9 @@
 #include "admin/plans/quotas.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "common/model/model.h"
 
-#define KEY_SIZE        1024u
-#define DEFAULT_RETRIES 16
+#define KEY_SIZE 1024u
 
 /* ---- the steps ---- */
 
@@ -198,13 +198,11 @@ static int require(struct new_owner *n, const struct inventory *source, const st
 /* Returns true if its consumers would notice nothing on a broker that creates the group at their first request. */
 static bool has_default_settings(const struct json *group)
 {
-    return json_get_bool(group, "consumeEnable", true) &&
-           !json_get_bool(group, "consumeMessageOrderly", false) &&
-           json_get_i64(group, "retryQueueNums", 1) == 1 &&
-           json_get_i64(group, "retryMaxTimes", DEFAULT_RETRIES) == DEFAULT_RETRIES &&
-           json_count(json_get(group, "groupRetryPolicy")) <= 1 &&
-           !str_is(json_get_str(json_get(group, "groupRetryPolicy"), "type"), "EXPONENTIAL") &&
-           !json_first(group, "attributes");
+    const struct json *policy = json_get(group, model_name(ROW_RETRY_POLICY));
+    return model_get_bool(group, ROW_CONSUME) && !model_get_bool(group, ROW_ORDERLY) &&
+           model_get_i64(group, ROW_RETRY_QUEUES) == model_get_i64(NULL, ROW_RETRY_QUEUES) &&
+           model_get_i64(group, ROW_RETRIES) == model_get_i64(NULL, ROW_RETRIES) && json_count(policy) <= 1 &&
+           !str_is(model_get_str(policy, ROW_RETRY_TYPE), "EXPONENTIAL") && !json_first(group, "attributes");
 }
 
 static int require_group(struct new_owner *n, const struct inventory *source, const struct json *group,
@@ -239,7 +237,7 @@ static int require_accounts(struct new_owner *n, const struct inventory *source,
 static int check_order(struct new_owner *n, const struct inventory *at, const struct json *group,
                        bool defines, struct err *err)
 {
-    if (!json_get_bool(group, "consumeMessageOrderly", false))
+    if (!model_get_bool(group, ROW_ORDERLY))
         return 0;
     bool target_is_unordered = is_new(n, &copy_group_kind, "orderly", group->key) && !defines;
     if (!target_is_unordered || is_about_to_be_set(n, &copy_group_kind, group->key))

@@ -7,6 +7,8 @@
 #include "admin/consumers.h"
 #include "admin/listing.h"
 #include "common/base/clock.h"
+#include "common/model/model.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/internal_names.h"
 
 #define NAME_SIZE 256u /* of a topic or group, with its NUL */
@@ -190,7 +192,7 @@ static enum topic_type type_of(const struct route_broker *b, const struct json *
     bool is_rocketmqs = str_starts(config->key, "RMQ_SYS_") || str_is(config->key, "BenchmarkTest");
     bool system = is_rocketmqs || internal_is_closed(internal_topic(config->key, &own), INTERNAL_DELETE);
     return topic_type_of(config->key, system, json_get_bool(config, "order", false),
-                         json_get_str(json_get(config, "attributes"), "message.type"));
+                         json_get_str(json_get(config, "attributes"), ATTR_MESSAGE_TYPE));
 }
 
 static int list_topics(const struct row_by_row *r, bool names_only, struct err *err)
@@ -217,10 +219,10 @@ static int list_groups(const struct row_by_row *r, struct err *err)
     int rc = listing_of_group(r->site, r->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
     for (const struct json *g = site_first(doc, "subscriptionGroupTable"); g && rc == 0; g = g->next)
         if (g->key.len < NAME_SIZE)
-            rc = add(r,
-                     &(struct change){CHANGE_SETUP, g->key,
-                                      .setup = {.paused = !json_get_bool(g, "consumeEnable", true)}},
-                     err);
+            rc = add(
+                r,
+                &(struct change){CHANGE_SETUP, g->key, .setup = {.paused = !model_get_bool(g, ROW_CONSUME)}},
+                err);
     json_free(doc);
     return rc;
 }

@@ -4,54 +4,35 @@
 #include "broker/state/tables/accounts.h"
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/lite.h"
 #include "common/protocol/reserve_time.h"
 
 #define GROUP_NODES_MAX 10000u
 #define TEXT_BYTES_MAX  SHARD_BYTES_MAX
-#define GROUP_BROADCAST "consumeBroadcastEnable"
-#define GROUP_CONSUME   "consumeEnable"
 
-/* Consumer groups are compared only in these settings, the retry policy and the attributes. Tools write more keys. */
-static const struct {
-    enum object_kind kind;
-    const char *name, *value;
-} defaults[] = {
-    {KIND_TOPIC, FIELD_PERM, "6"},
-    {KIND_TOPIC, FIELD_ORDER, "false"},
-    {KIND_TOPIC, SETTING_STATIC, "false"},
-    {KIND_TOPIC, SETTING_CLEANUP_POLICY, "DELETE"},
-    {KIND_TOPIC, FIELD_ATTRIBUTE "deduplicate", "false"},
-    {KIND_TOPIC, FIELD_ATTRIBUTE "queue.type", "SimpleCQ"},
-    {KIND_TOPIC, FIELD_ATTRIBUTE "message.type", "UNSPECIFIED"},
-    {KIND_TOPIC, FIELD_ATTRIBUTE ATTR_LITE_EXPIRATION, "-1"},
-    {KIND_GROUP, GROUP_CONSUME, "true"},
-    {KIND_GROUP, GROUP_BROADCAST, "true"},
-    {KIND_GROUP, "consumeMessageOrderly", "false"},
-    {KIND_GROUP, "notifyConsumerIdsChangedEnable", "true"},
-    {KIND_GROUP, "retryQueueNums", "1"},
-    {KIND_GROUP, "retryMaxTimes", "16"},
-    {KIND_GROUP, "brokerId", "0"},
-    {KIND_GROUP, "whichBrokerWhenConsumeSlowly", "1"},
-    {KIND_GROUP, "groupSysFlag", "0"},
-    {KIND_GROUP, "consumeTimeoutMinute", "15"},
-    {KIND_GROUP, "groupRetryPolicy.type", "CUSTOMIZED"},
-    {KIND_USER, FIELD_SUPER, "false"},
-    {KIND_USER, FIELD_ENABLED, "false"},
-};
-
-static const char *default_of(enum object_kind kind, struct str name)
+/* No two kinds have a field of the same name that is compared. */
+static const struct model_row *row_of(struct str field)
 {
-    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
-        if (defaults[i].kind == kind && str_is(name, defaults[i].name))
-            return defaults[i].value;
-    return NULL;
+    const struct model_row *row = NULL;
+    for (enum model_kind kind = MODEL_TOPIC; kind <= MODEL_USER && !row; kind++)
+        row = model_find_field(kind, field);
+    return row;
 }
 
-static void put(struct comparable *out, enum object_kind kind, struct str name, struct str value)
+/* Returns what a field that is not set stands for, or NULL if that is shown as VALUE_UNSET. */
+static const char *default_of(struct str field)
 {
-    const char *usual = default_of(kind, name);
+    const struct model_row *row = row_of(field);
+    if (str_is(field, SETTING_STATIC) || (row && row->kind == MODEL_USER && row->plain))
+        return "false";
+    return row && !row->field && row->kind != MODEL_QUOTA && row->type != MODEL_RETENTION_TIME ? row->usual
+                                                                                               : NULL;
+}
+
+static void put(struct comparable *out, struct str name, struct str value)
+{
+    const char *usual = default_of(name);
     if (!usual || !str_is(value, usual))
         view_put(&out->settings, &(struct view_field){.name = name, .value = value, .is_set = true});
 }
@@ -82,14 +63,14 @@ static void read_topic(struct comparable *out, struct str name, const struct obj
     bool is_automatic = str_starts(name, RETRY_PREFIX) || str_starts(name, DLQ_PREFIX);
     for (uint32_t i = 0; i < view->count; i++) {
         const struct view_field *f = &view->fields[i];
-        if (!f->is_set || str_is(f->name, FIELD_QUEUES) || str_is(f->name, FIELD_DELETION) ||
-            str_is(f->name, FIELD_DRAINED) || str_is(f->name, FIELD_ATTRIBUTE ATTR_PAUSED_FOR) ||
-            (is_automatic && !str_starts(f->name, FIELD_ATTRIBUTE)))
+        const struct model_row *row = model_find_field(MODEL_TOPIC, f->name);
+        if (!f->is_set || (row && (row->flags & MODEL_PER_MEMBER)) || str_is(f->name, FIELD_DELETION) ||
+            str_is(f->name, FIELD_DRAINED) || (is_automatic && !str_starts(f->name, FIELD_ATTRIBUTE)))
             continue;
         if (str_is(f->name, FIELD_RESERVE_TIME))
             put_reserve_time(out, topic_reserve_minutes(f->value));
         else if (!str_is(f->name, FIELD_DEFINITION))
-            put(out, KIND_TOPIC, f->name, f->value);
+            put(out, f->name, f->value);
         else if (str_is(f->value, TOPIC_IS_STATIC))
             view_set(&out->settings, SETTING_STATIC, STR("true"));
     }
@@ -114,7 +95,7 @@ static void put_node(struct comparable *out, struct str path, const struct json 
     struct bld text = bld_of(TEXT_BYTES_MAX);
     struct jw w = jw_of(&text);
     jw_node(&w, node);
-    put(out, KIND_GROUP, path, node->type == JSON_STRING ? node->text : buf_str(text.b));
+    put(out, path, node->type == JSON_STRING ? node->text : buf_str(text.b));
     bld_drop(&text);
 }
 
@@ -123,24 +104,26 @@ static void read_group(struct comparable *out, struct str definition)
     struct json_doc *doc;
     if (json_parse(definition, GROUP_NODES_MAX, &doc, NULL) != 0)
         return; /* The broker uses the defaults, too. */
-    for (const struct json *m = json_root(doc)->first; m; m = m->next)
-        if (default_of(KIND_GROUP, m->key) || str_is(m->key, "groupRetryPolicy") ||
-            str_is(m->key, "attributes"))
+    for (const struct json *m = json_root(doc)->first; m; m = m->next) {
+        /* Tools write more keys than a group has settings. */
+        const struct model_row *row = model_member(MODEL_GROUP, ROW_NONE, m->key);
+        if (row && !(row->flags & MODEL_PER_MEMBER))
             put_node(out, m->key, m);
+    }
     json_free(doc);
     /* Brokers and mqadmin have opposite defaults for broadcasting. */
-    out->is_wanted_everywhere = out->settings.count > (view_get(&out->settings, GROUP_BROADCAST).p ? 1u : 0u);
+    out->is_wanted_everywhere =
+        out->settings.count > (view_get(&out->settings, model_name(ROW_BROADCAST)).p ? 1u : 0u);
 }
 
 /* ---- quotas and accounts ---- */
 
 static void read_quota(struct comparable *out, struct str limits)
 {
-    static const char *const names[] = {"messagesPerSecond", "bytesPerSecond", "connections"};
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+    for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++) {
         struct str limit = str_cut(&limits, ' ');
         if (!str_is(limit, "0"))
-            view_set(&out->settings, names[i], limit);
+            view_set(&out->settings, model_quota_name(i), limit);
     }
 }
 
@@ -220,11 +203,20 @@ struct comparable comparable_of(const struct catalogue *c, struct str object, co
 
 /* ---- single settings ---- */
 
-static void describe_rule(struct str bytes, struct bld *out)
+/* Returns `out`, or NULL without a field. */
+static const struct rule *read_rule(const struct view_field *field, struct rule *out)
 {
-    struct rd in = rd_of(bytes.p, bytes.len);
+    if (!field)
+        return NULL;
+    struct rd in = rd_of(field->value.p, field->value.len);
+    ENSURE(rule_read(&in, out));
+    return out;
+}
+
+static void describe_rule(const struct view_field *field, struct bld *out)
+{
     struct rule rule;
-    ENSURE(rule_read(&in, &rule));
+    read_rule(field, &rule);
     bld_str(out, str_of(decision_name(rule.allows)));
     for (const char *gap = " "; rule.actions != 0; gap = ",")
         bld_fmt(out, "%s%s", gap, actions_next(&rule.actions));
@@ -235,52 +227,28 @@ static void describe_rule(struct str bytes, struct bld *out)
     }
 }
 
-void comparable_describe(struct str object, struct str name, const struct view_field *value, struct bld *out)
+void comparable_describe(struct str name, const struct view_field *value, struct bld *out)
 {
-    const char *usual = default_of(object_kind_of(object), name);
+    const char *usual = default_of(name);
     if (!value)
         bld_str(out, str_of(usual ? usual : VALUE_UNSET));
     else if (str_is(name, FIELD_PASSWORD))
         bld_str(out, STR("(hidden)"));
     else if (str_starts(name, FIELD_RULE))
-        describe_rule(value->value, out);
+        describe_rule(value, out);
     else
         bld_str(out, value->value);
 }
 
-static bool rule_widens(struct str name, const struct view_field *from, const struct view_field *to)
-{
-    struct object_view before = {0}, both = {0};
-    if (from)
-        view_put(&before, from);
-    if (to)
-        view_put(&both, to);
-    view_restrict(&both, &before);
-    bool widens = !view_fields_equal(view_find(&both, name), to);
-    view_clear(&before);
-    view_clear(&both);
-    return widens;
-}
-
-static uint64_t permission_of(const struct view_field *field)
-{
-    int64_t bits;
-    struct str text = field ? field->value : str_of(default_of(KIND_TOPIC, STR(FIELD_PERM)));
-    return str_to_i64(text, &bits) ? (uint64_t)bits : 0;
-}
-
 bool comparable_widens(struct str name, const struct view_field *from, const struct view_field *to)
 {
-    if (view_fields_equal(from, to))
-        return false;
+    struct rule before, after;
     if (str_starts(name, FIELD_RULE))
-        return rule_widens(name, from, to);
-    if (str_is(name, FIELD_PERM))
-        return (permission_of(to) & ~permission_of(from)) != 0;
-    if (str_is(name, FIELD_SUPER) || str_is(name, FIELD_ENABLED))
-        return to != NULL;
-    if (str_is(name, GROUP_CONSUME) || str_is(name, GROUP_BROADCAST) || str_starts(name, FIELD_BAN))
-        return to == NULL;
-    /* Another password admits other people, and a role that goes may have denied something. */
-    return str_is(name, FIELD_PASSWORD) || str_is(name, FIELD_ROLES);
+        return model_rule_effects(read_rule(from, &before), read_rule(to, &after)) & EFFECT_WIDENS_ACCESS;
+    if (str_starts(name, FIELD_BAN))
+        return from && !to;
+    const struct model_row *row = row_of(name);
+    struct str unset = str_of(default_of(name));
+    return row &&
+           (model_effects(row, from ? from->value : unset, to ? to->value : unset) & EFFECT_WIDENS_ACCESS);
 }

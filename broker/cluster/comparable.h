@@ -22,7 +22,7 @@ struct comparable {
 /* The caller clears the result's settings. */
 struct comparable comparable_of(const struct catalogue *c, struct str object, const char *member);
 /* Writes a setting for people, but never a password. `value` may be NULL. */
-void comparable_describe(struct str object, struct str name, const struct view_field *value, struct bld *out);
+void comparable_describe(struct str name, const struct view_field *value, struct bld *out);
 /* Returns true if this change of a setting may allow what was refused. Both values may be NULL. */
 bool comparable_widens(struct str name, const struct view_field *from, const struct view_field *to);
 

@@ -171,7 +171,7 @@ static bool would_widen(const struct difference *d, uint32_t member)
 static void write_value(const struct difference *d, uint32_t first, struct jw *w)
 {
     struct bld text = bld_of(SHARD_BYTES_MAX);
-    comparable_describe(d->object, d->setting, value_at(d, first), &text);
+    comparable_describe(d->setting, value_at(d, first), &text);
     jw_object(w);
     jw_put_str(w, "value", buf_str(text.b));
     jw_put_array(w, "members");

@@ -1,127 +1,62 @@
 /* attributes.c - see attributes.h. */
 #include "broker/config/attributes.h"
 
-#include "broker/state/state.h"
 #include "common/base/cut.h"
 #include "common/base/log.h"
 #include "common/json/json_put.h"
-#include "common/protocol/lite.h"
-#include "common/protocol/retirement.h"
-#include "common/protocol/static_mapping.h"
+#include "common/model/model.h"
 
 #define NODES_MAX       10000u
 #define NOTICE_EVERY_MS 60000u
 
-/* Each check says why a value is refused, or returns NULL. */
-
-static const char *check_durability(struct str value)
-{
-    return durability_named(value) == DURABILITY_UNSET ? DURABILITY_RULE : NULL;
-}
-
-static const char *check_deduplicate(struct str value)
-{
-    return str_is(value, "true") || str_is(value, "false") ? NULL : "must be true or false";
-}
-
-static const char *check_trace(struct str value)
-{
-    return topic_trace_percent(value) < 0 ? "must be true, false, or 0% to 100%" : NULL;
-}
-
-/* BatchCQ only chooses the format of RocketMQ's index. Its producers and consumers see the same messages without it. */
-static const char *check_queue_type(struct str value)
-{
-    if (!str_is(value, "BatchCQ"))
-        return str_is(value, "SimpleCQ") ? NULL : "must be SimpleCQ or BatchCQ";
-    LOG_WARN_EVERY(NOTICE_EVERY_MS, "attribute without effect here", "key=queue.type reason=\"%s\"",
-                   "every topic takes batches, and indexes each of their messages");
-    return NULL;
-}
-
-static const char *check_cleanup_policy(struct str value)
-{
-    return str_is(value, "DELETE") || str_is(value, "COMPACTION") ? NULL : "must be DELETE or COMPACTION";
-}
-
-static const char *check_message_type(struct str value)
-{
-    static const char *const types[] = {"UNSPECIFIED", "NORMAL",   "FIFO", "DELAY",
-                                        "TRANSACTION", "PRIORITY", "LITE", "MIXED"};
-    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++)
-        if (str_is(value, types[i]))
-            return NULL;
-    return "must be NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE, MIXED or UNSPECIFIED";
-}
-
-static const char *check_reserve_time(struct str value)
-{
-    return topic_reserve_minutes(value) == RESERVE_INVALID
-               ? "must be a number of hours, a number with m, h or d, forever, or -1 for the broker's default"
-               : NULL;
-}
-
-static const char *check_lite_expiration(struct str value)
-{
-    int64_t minutes;
-    bool is_valid = str_to_i64(value, &minutes) && minutes >= -1 && minutes <= LITE_EXPIRATION_MAX;
-    return is_valid ? NULL : "must be 1 to 43200 minutes, or 0 or -1 for never";
-}
-
-static const char *check_paused_for(struct str value)
-{
-    return value.len <= STATIC_NAME_MAX ? NULL : "must be the name of a broker group";
-}
-
-/* Ours, and those of RocketMQ 5's TopicAttributes. Others are refused: a misspelt "+durability=strict" must not leave
- * the topic with the group's default, which may be weaker. */
-static const struct {
-    const char *name;
-    const char *(*check)(struct str value);
-} keys[] = {
-    {"durability", check_durability},
-    {"deduplicate", check_deduplicate},
-    {"trace", check_trace},
-    {ATTR_PAUSED_FOR, check_paused_for},
-    {"queue.type", check_queue_type},
-    {"cleanup.policy", check_cleanup_policy},
-    {"message.type", check_message_type},
-    {"reserve.time", check_reserve_time},
-    {ATTR_LITE_EXPIRATION, check_lite_expiration},
-};
-#define KEYS (sizeof keys / sizeof keys[0])
-
-/* Of each key; empty: the topic does not have it. */
+/* By the row of each attribute; empty: the topic does not have it. */
 struct values {
-    struct str of[KEYS];
+    struct str of[MODEL_ROW_END];
 };
 
-/* Why the change is refused, or NULL. A value that the topic has already is not checked: earlier releases stored any,
- * and tools send back what they have read. */
-static const char *change(struct values *v, char sign, struct str key, struct str value)
+/* The texts are lent by the result, which the caller frees. */
+static struct json_doc *read_values(const char *json, struct values *v)
 {
+    struct json_doc *doc = NULL;
+    const struct json *root = json_parse(str_of(json), NODES_MAX, &doc, NULL) == 0 ? json_root(doc) : NULL;
+    *v = (struct values){0};
+    for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
+        if (model_is_attribute(row))
+            v->of[row->id] = json_get_str(root, row->name);
+    return doc;
+}
+
+/* An unknown key is refused: a misspelt "+durability=strict" must not leave the topic with the group's default, which
+ * may be weaker. A value that the topic has already is not checked: earlier releases stored any, and tools send back
+ * what they have read. */
+static int change(struct values *v, char sign, struct str key, struct str value, struct err *err)
+{
+    const struct model_row *row = model_member(MODEL_TOPIC, ROW_TOPIC_ATTRIBUTES, key);
     if (sign != (value.len > 0 ? '+' : '-'))
-        return "must be +key=value or -key";
-    for (size_t i = 0; i < KEYS; i++) {
-        if (str_is(key, keys[i].name)) {
-            const char *fault = sign == '+' && !str_eq(value, v->of[i]) ? keys[i].check(value) : NULL;
-            v->of[i] = value;
-            return fault;
-        }
-    }
-    return sign == '+' ? "unsupported key" : NULL;
+        return err_set(err, ERR_INVALID, "must be +key=value or -key");
+    if (!row)
+        return sign == '+' ? err_set(err, ERR_INVALID, "unsupported key") : 0;
+    bool is_new = sign == '+' && !str_eq(value, v->of[row->id]);
+    if (is_new && model_check_exact(row, value, err) != 0)
+        return ERR_INVALID;
+    if (is_new && (row->flags & MODEL_NO_EFFECT) && !str_is(value, row->usual))
+        LOG_WARN_EVERY(NOTICE_EVERY_MS, "attribute without effect here", "key=%s reason=\"%s\"", row->name,
+                       row->help);
+    v->of[row->id] = value;
+    return 0;
 }
 
 /* `sign` holds for a name that does not begin with one. */
 static int change_named(struct values *v, char sign, struct str name, struct str value, struct err *err)
 {
+    struct err fault;
     bool has_sign = str_starts(name, "+") || str_starts(name, "-");
-    const char *fault = has_sign ? change(v, name.p[0], (struct str){name.p + 1, name.len - 1}, value)
-                                 : change(v, sign, name, value);
-    if (!fault)
+    int rc = has_sign ? change(v, name.p[0], (struct str){name.p + 1, name.len - 1}, value, &fault)
+                      : change(v, sign, name, value, &fault);
+    if (rc == 0)
         return 0;
-    return err_set(err, ERR_INVALID, "attribute \"%.*s=%.*s\": %s", (int)name.len, name.p, (int)value.len,
-                   value.len > 0 ? value.p : "", fault);
+    return err_set(err, rc, "attribute \"%.*s=%.*s\": %s", (int)name.len, name.p, (int)value.len,
+                   value.len > 0 ? value.p : "", fault.text);
 }
 
 static int change_all(struct values *v, struct str text, const struct json *map, struct err *err)
@@ -145,11 +80,9 @@ static int write_json(const struct values *v, char out[ATTRIBUTES_JSON_SIZE], st
     struct bld json = bld_of(ATTRIBUTES_JSON_SIZE - 1);
     struct jw w = jw_of(&json);
     jw_object(&w);
-    for (size_t i = 0; i < KEYS; i++) {
-        if (v->of[i].len > 0) {
-            jw_put_str(&w, keys[i].name, v->of[i]);
-        }
-    }
+    for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
+        if (v->of[row->id].len > 0)
+            jw_put_str(&w, row->name, v->of[row->id]);
     jw_end_object(&w);
     if (json.full) {
         bld_drop(&json);
@@ -162,45 +95,72 @@ static int write_json(const struct values *v, char out[ATTRIBUTES_JSON_SIZE], st
     return 0;
 }
 
-static struct str value_of(const struct json_doc *doc, const char *key, const char *usual)
-{
-    struct str value = json_get_str(doc ? json_root(doc) : NULL, key);
-    return value.len > 0 ? value : str_of(usual);
-}
-
-const char *attributes_retention_fault(const char *before, const char *after, bool has_archive)
-{
-    struct json_doc *old = NULL, *new = NULL;
-    (void)!json_parse(str_of(before), NODES_MAX, &old, NULL);
-    (void)!json_parse(str_of(after), NODES_MAX, &new, NULL);
-    struct str policy = value_of(new, "cleanup.policy", "DELETE"), time = value_of(new, "reserve.time", "-1");
-    bool has_new_policy =
-        str_is(policy, "COMPACTION") && !str_eq(policy, value_of(old, "cleanup.policy", "DELETE"));
-    const char *fault = NULL;
-    bool ends_compaction = has_archive && !str_is(policy, "COMPACTION") &&
-                           str_is(value_of(old, "cleanup.policy", ""), "COMPACTION");
-    if ((has_new_policy && before) || ends_compaction)
-        fault = "cleanup.policy can be chosen only when a topic is created";
-    else if (has_new_policy && !has_archive)
-        fault = "cleanup.policy=COMPACTION needs an archive: set archiveUrl";
-    else if (!has_archive && !str_is(time, "-1") && !str_eq(time, value_of(old, "reserve.time", "-1")))
-        fault = "reserve.time needs an archive (archiveUrl): without one, all topics have fileReservedTime";
-    json_free(old);
-    json_free(new);
-    return fault;
-}
-
 int attributes_change(const char *before, struct str text, const struct json *map,
                       char after[ATTRIBUTES_JSON_SIZE], struct err *err)
 {
-    struct json_doc *doc = NULL;
-    const struct json *had = json_parse(str_of(before), NODES_MAX, &doc, NULL) == 0 ? json_root(doc) : NULL;
     struct values v;
-    for (size_t i = 0; i < KEYS; i++)
-        v.of[i] = json_get_str(had, keys[i].name);
+    struct json_doc *doc = read_values(before, &v);
     int rc = change_all(&v, text, map, err);
     if (rc == 0)
         rc = write_json(&v, after, err);
     json_free(doc);
     return rc;
+}
+
+/* ---- what the topic and the group allow ---- */
+
+/* A wrong value that an earlier release has stored counts as the default. */
+static struct str in_force(const struct model_row *row, const struct values *v)
+{
+    struct str value = v->of[row->id];
+    return value.len > 0 && model_check_exact(row, value, NULL) == 0 ? value : str_of(row->usual);
+}
+
+static int check_change(const struct model_row *row, const struct values *before, const struct values *after,
+                        bool has_archive, struct err *err)
+{
+    struct str value = in_force(row, after);
+    if (str_eq(value, before ? in_force(row, before) : str_of(row->usual)))
+        return 0;
+    bool lacks_archive = (row->flags & MODEL_NEEDS_ARCHIVE) && !has_archive;
+    if (lacks_archive && str_is(value, row->usual)) /* The old value had no effect. */
+        return 0;
+    if (before && (row->flags & MODEL_FIXED))
+        return err_set(err, ERR_INVALID, "%s can be chosen only when a topic is created", row->name);
+    if (lacks_archive && row->type == MODEL_RETENTION_TIME)
+        return err_set(err, ERR_INVALID, "%s needs an archive (archiveUrl): without one, all topics have %s",
+                       row->name, model_name(ROW_FILE_RESERVED_TIME));
+    if (lacks_archive)
+        return err_set(err, ERR_INVALID, "%s=%.*s needs an archive: set archiveUrl", row->name,
+                       (int)value.len, value.p);
+    return 0;
+}
+
+int attributes_check(const char *before, const char *after, uint32_t level, bool has_archive, struct err *err)
+{
+    struct values had, gets;
+    struct json_doc *old = read_values(before, &had), *new = read_values(after, &gets);
+    int rc = 0;
+    for (const struct model_row *row = model_rows(MODEL_TOPIC); row && rc == 0; row = model_next(row)) {
+        if (gets.of[row->id].len > 0 && level < row->level)
+            rc = err_set(err, ERR_INVALID, "%s: not every broker of the group runs a version that knows it",
+                         row->name);
+        else
+            rc = check_change(row, before ? &had : NULL, &gets, has_archive, err);
+    }
+    json_free(old);
+    json_free(new);
+    return rc;
+}
+
+void attributes_inherit(const char *agreed, bool has_archive, char out[ATTRIBUTES_JSON_SIZE])
+{
+    struct values v;
+    struct json_doc *doc = read_values(agreed, &v);
+    for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
+        if (check_change(row, NULL, &v, has_archive, NULL) != 0)
+            v.of[row->id] = STR("");
+    if (write_json(&v, out, NULL) != 0)
+        *out = '\0';
+    json_free(doc);
 }

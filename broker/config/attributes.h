@@ -16,7 +16,11 @@
  * one. ERR_INVALID names the attribute. */
 int attributes_change(const char *before, struct str text, const struct json *map,
                       char after[ATTRIBUTES_JSON_SIZE], struct err *err) MUSTCHECK;
-/* Returns why a topic cannot have the retention of its attributes, or NULL. `before` is NULL for a new one. */
-const char *attributes_retention_fault(const char *before, const char *after, bool has_archive);
+/* Refuses attributes that a group at this level, with or without an archive, cannot give the topic, and changes of
+ * those that are fixed. Both are JSON objects as above; `before` is NULL for a new topic. */
+int attributes_check(const char *before, const char *after, uint32_t level, bool has_archive,
+                     struct err *err) MUSTCHECK;
+/* Writes those of the cluster's attributes that a new topic on this group can have. */
+void attributes_inherit(const char *agreed, bool has_archive, char out[ATTRIBUTES_JSON_SIZE]);
 
 #endif

@@ -4,24 +4,19 @@
 #include "broker/state/base/names.h"
 #include "common/base/log.h"
 #include "common/json/json_fields.h"
-#include "common/protocol/lite.h"
+#include "common/model/model.h"
 
 #define STORED_NODES_MAX 10000u
 #define NOTICE_EVERY_MS  60000u
 
 /* Apply reads only true and false, and must do so on every release. So other spellings are replaced before the log. */
-static const struct json_field fields[] = {{"consumeEnable", JSON_BOOL},
-                                           {"consumeFromMinEnable", JSON_BOOL},
-                                           {"consumeBroadcastEnable", JSON_BOOL},
-                                           {"consumeMessageOrderly", JSON_BOOL},
-                                           {"notifyConsumerIdsChangedEnable", JSON_BOOL},
-                                           {"retryQueueNums", JSON_NUMBER},
-                                           {"retryMaxTimes", JSON_NUMBER},
-                                           {"brokerId", JSON_NUMBER},
-                                           {"whichBrokerWhenConsumeSlowly", JSON_NUMBER},
-                                           {"groupSysFlag", JSON_NUMBER},
-                                           {"consumeTimeoutMinute", JSON_NUMBER},
-                                           {0}};
+static void list_fields(struct json_field fields[MODEL_ROW_END])
+{
+    for (const struct model_row *row = model_rows(MODEL_GROUP); row; row = model_next(row))
+        if (!row->parent && (row->type == MODEL_SWITCH || row->type == MODEL_NUMBER))
+            *fields++ = (struct json_field){row->name, row->type == MODEL_SWITCH ? JSON_BOOL : JSON_NUMBER};
+    *fields = (struct json_field){0};
+}
 
 static bool is_removal(const struct json *attribute)
 {
@@ -42,78 +37,29 @@ static bool is_stored(const struct json *attribute, const struct json *stored)
     return false;
 }
 
-static bool is_in_range(struct str value, int64_t min, int64_t max)
+static const struct model_row *find_known(struct str name)
 {
-    int64_t number;
-    return str_to_i64(value, &number) && number >= min && number <= max;
+    return model_member(MODEL_GROUP, ROW_GROUP_ATTRIBUTES, name);
 }
 
-/* Each check says why a value is refused, or returns NULL. */
-
-static const char *check_topic(struct str value)
+static int check_value(const struct model_row *row, struct str value, struct err *err)
 {
-    return topic_name_ok(value) ? NULL : TOPIC_NAME_RULE;
-}
-
-static const char *check_model(struct str value)
-{
-    return str_is(value, "Shared") || str_is(value, "Exclusive") ? NULL : "must be Shared or Exclusive";
-}
-
-static const char *check_bool(struct str value)
-{
-    return str_is(value, "true") || str_is(value, "false") ? NULL : "must be true or false";
-}
-
-static const char *check_present(struct str value)
-{
-    return value.len > 0 ? NULL : "needs a value";
-}
-
-static const char *check_quota(struct str value)
-{
-    return is_in_range(value, -1, INT64_MAX) ? NULL : "must be a number, or -1 for no limit";
-}
-
-static const char *check_events(struct str value)
-{
-    if (!is_in_range(value, 10, INT64_MAX))
-        return "must be 10 or more";
-    LOG_WARN_EVERY(NOTICE_EVERY_MS, "attribute without effect here",
-                   "key=%s reason=\"no client's events are dropped\"", ATTR_LITE_MAX_EVENTS);
-    return NULL;
-}
-
-static const char *check_factor(struct str value)
-{
-    return is_in_range(value, 0, 100) ? NULL : "must be 0 to 100";
-}
-
-/* RocketMQ 5's SubscriptionGroupAttributes. */
-static const struct attribute {
-    const char *name;
-    const char *(*check)(struct str value);
-} known[] = {
-    {ATTR_LITE_BIND_TOPIC, check_topic},     {ATTR_LITE_MODEL, check_model},
-    {ATTR_LITE_QUOTA, check_quota},          {ATTR_LITE_WILDCARD, check_present},
-    {ATTR_LITE_RESET_EXCLUSIVE, check_bool}, {ATTR_LITE_RESET_UNSUBSCRIBE, check_bool},
-    {ATTR_LITE_MAX_EVENTS, check_events},    {"priority.factor", check_factor},
-};
-
-static const struct attribute *find_known(struct str name)
-{
-    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++)
-        if (str_is(name, known[i].name))
-            return &known[i];
-    return NULL;
+    if (!row)
+        return err_set(err, ERR_INVALID, "unsupported key");
+    if (row->type == MODEL_TOPIC_NAME) /* Brokers also take the longer names of their own topics. */
+        return topic_name_ok(value) ? 0 : err_set(err, ERR_INVALID, "%s", TOPIC_NAME_RULE);
+    int rc = model_check_exact(row, value, err);
+    if (rc == 0 && (row->flags & MODEL_NO_EFFECT))
+        LOG_WARN_EVERY(NOTICE_EVERY_MS, "attribute without effect here", "key=%s reason=\"%s\"", row->name,
+                       row->help);
+    return rc;
 }
 
 static int check_attribute(const struct json *attribute, struct err *err)
 {
     struct str name = name_of(attribute);
-    const struct attribute *a = find_known(name);
-    const char *why = a ? a->check(json_str(attribute)) : "unsupported key";
-    return why ? err_set(err, ERR_INVALID, "attribute \"%.*s\": %s", (int)name.len, name.p, why) : 0;
+    int rc = check_value(find_known(name), json_str(attribute), err);
+    return rc == 0 ? 0 : err_set(err, rc, "attribute \"%.*s\": %s", (int)name.len, name.p, err->text);
 }
 
 /* Returns the attributes in a stored configuration, or NULL. The caller frees *doc. */
@@ -128,6 +74,8 @@ static const struct json *stored_attributes(const char *stored, struct json_doc 
 int group_attributes_check(const struct json *config, const char *stored, struct err *err)
 {
     struct str name = json_get_str(config, "groupName");
+    struct json_field fields[MODEL_ROW_END];
+    list_fields(fields);
     if (json_fields_check(config, fields, err) != 0)
         return err_set(err, ERR_INVALID, "%.*s: %s", (int)name.len, name.p, err->text);
     const struct json *attributes = json_get(config, "attributes");
@@ -180,6 +128,8 @@ void group_attributes_write_config(struct jw *w, const struct json *config, cons
 {
     struct json_doc *doc;
     const struct json *had = stored_attributes(stored, &doc);
+    struct json_field fields[MODEL_ROW_END];
+    list_fields(fields);
     bool keeps_any = false;
     for (const struct json *n = had ? had->first : NULL; n; n = n->next)
         keeps_any = keeps_any || is_kept(n, NULL);

@@ -12,12 +12,14 @@ static const char *const live_keys[] = {
     "brokerPermission", "autoCreateTopicEnable", "autoCreateSubscriptionGroup", "rejectPullConsumerEnable",
     "recallMessageEnable", "maxMessageSize", "timerMaxDelaySec", "traceOn", "traceTopicEnable",
     "traceMaxBytesPerSecond", "enablePropertyFilter",
-    /* retention and disk space */
-    "fileReservedTime", "deleteWhen", "logMaxBytes", "diskMaxUsedSpaceRatio", "diskSpaceCleanForciblyRatio",
-    "cleanFileForciblyEnable", "cleanResourceInterval", "diskSpaceWarningLevelRatio",
-    "diskSpaceWarningFreeBytes", "retainUnreadMessages", "readerExpiryMs", "readerConfirmMs",
-    "archiveReservedTime", "archiveRestoreWindowMs", "archiveBackupIntervalMs", "archiveIntervalMs",
-    "archiveAdopt", "archiveScrubIntervalMs", "archiveScrubRequestsPerHour", "archiveScrubBytesPerHour",
+/* retention and disk space */
+#define RETENTION(id, name, ...) name,
+#include "common/model/retention.def"
+#undef RETENTION
+    "deleteWhen", "diskMaxUsedSpaceRatio", "cleanResourceInterval", "diskSpaceWarningLevelRatio",
+    "diskSpaceWarningFreeBytes", "readerConfirmMs", "archiveRestoreWindowMs", "archiveBackupIntervalMs",
+    "archiveIntervalMs", "archiveAdopt", "archiveScrubIntervalMs", "archiveScrubRequestsPerHour",
+    "archiveScrubBytesPerHour",
     /* consumers */
     "slaveReadEnable", "slaveReadBehindBytes", "longPollingEnable", "shortPollingTimeMills",
     "maxTransferCountOnMessageInMemory", "maxTransferBytesOnMessageInMemory",

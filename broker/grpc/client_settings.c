@@ -4,6 +4,7 @@
 #include "broker/grpc/core/values.h"
 #include "broker/pop/policy.h"
 #include "common/json/json.h"
+#include "common/model/model.h"
 #include "common/protocol/lite.h"
 #include "common/protocol/pop.h"
 
@@ -12,7 +13,6 @@
 #define SEND_BACKOFF_MIN_MS     10
 #define SEND_BACKOFF_MAX_MS     1000
 #define SEND_BACKOFF_MULTIPLIER 2
-#define RETRIES                 16
 #define LONG_POLL_MS            20000
 
 #define DELAYS_MAX 64u /* This limits the delays of a retry policy. SDKs repeat the last one. */
@@ -86,15 +86,14 @@ static void set_customized(struct arena *arena, Mq__RetryPolicy *policy, const s
 /* Node's SDK takes a list of delays for "no retry". Python's and C++'s read only a list, of whole seconds. */
 static Mq__RetryPolicy *consumer_policy(struct arena *arena, const struct json *config, Mq__Language language)
 {
-    const struct json *stored = json_get(config, "groupRetryPolicy");
+    const struct json *stored = json_get(config, model_name(ROW_RETRY_POLICY));
     struct backoff backoff = {0};
     if (str_is(json_get_str(stored, "type"), "EXPONENTIAL"))
-        read_exponential(json_get(stored, "exponentialRetryPolicy"), &backoff);
+        read_exponential(json_get(stored, model_name(ROW_EXPONENTIAL)), &backoff);
     else
-        read_customized(json_get(stored, "customizedRetryPolicy"), &backoff);
+        read_customized(json_get(stored, model_name(ROW_CUSTOMIZED)), &backoff);
     Mq__RetryPolicy *policy = arena_message(arena, &mq__retry_policy__descriptor);
-    policy->max_attempts =
-        (int32_t)bounded(json_get_i64(config, "retryMaxTimes", RETRIES), 0, INT32_MAX - 1) + 1;
+    policy->max_attempts = (int32_t)bounded(model_get_i64(config, ROW_RETRIES), 0, INT32_MAX - 1) + 1;
     bool needs_list = language == MQ__LANGUAGE__PYTHON || language == MQ__LANGUAGE__CPP;
     if (language == MQ__LANGUAGE__NODE_JS || (backoff.is_exponential && !needs_list))
         set_exponential(arena, policy, backoff.initial_ms, backoff.max_ms, backoff.multiplier);
@@ -128,7 +127,7 @@ void client_settings_for_consumer(struct arena *arena, Mq__Settings *settings, s
 
     Mq__Subscription *subscription = settings->subscription;
     subscription->has_fifo_case = MQ__SUBSCRIPTION__HAS_FIFO_FIFO;
-    subscription->fifo = json_get_bool(root, "consumeMessageOrderly", false);
+    subscription->fifo = model_get_bool(root, ROW_ORDERLY);
     subscription->receive_batch_size = POP_MESSAGES_MAX;
     bool is_simple = settings->client_type == MQ__CLIENT_TYPE__SIMPLE_CONSUMER ||
                      settings->client_type == MQ__CLIENT_TYPE__LITE_SIMPLE_CONSUMER;

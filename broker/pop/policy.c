@@ -4,6 +4,8 @@
 #include <sys/param.h>
 
 #include "common/json/json.h"
+#include "common/model/model.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/pop.h"
 
 /* A customized policy lists the delay levels, and retries begin at the third of them. */
@@ -46,11 +48,11 @@ static int64_t listed_delay_ms(const struct json *delay, uint32_t retries)
 uint32_t policy_retry_delay_ms(const struct group *group, uint32_t attempt)
 {
     struct json_doc *doc = parse(group ? group->config_json : NULL);
-    const struct json *policy = doc ? json_get(json_root(doc), "groupRetryPolicy") : NULL;
-    const struct json *exponential = json_get(policy, "exponentialRetryPolicy");
+    const struct json *policy = doc ? json_get(json_root(doc), model_name(ROW_RETRY_POLICY)) : NULL;
+    const struct json *exponential = json_get(policy, model_name(ROW_EXPONENTIAL));
     bool is_exponential = str_is(json_get_str(policy, "type"), "EXPONENTIAL");
     const struct json *list =
-        is_exponential ? NULL : json_first(json_get(policy, "customizedRetryPolicy"), "next");
+        is_exponential ? NULL : json_first(json_get(policy, model_name(ROW_CUSTOMIZED)), "next");
     uint32_t retries = attempt > 0 ? attempt - 1 : 0;
     int64_t delay_ms = is_exponential && exponential && exponential->type == JSON_OBJECT
                            ? exponential_delay_ms(exponential, retries)
@@ -62,15 +64,15 @@ uint32_t policy_retry_delay_ms(const struct group *group, uint32_t attempt)
 uint32_t policy_priority_percent(const struct group *group, const struct topic *topic)
 {
     struct json_doc *doc = parse(topic->attributes);
-    bool has_priorities = doc && str_is(json_get_str(json_root(doc), "message.type"), "PRIORITY");
+    bool has_priorities = doc && str_is(json_get_str(json_root(doc), ATTR_MESSAGE_TYPE), "PRIORITY");
     json_free(doc);
     if (!has_priorities)
         return 0;
     doc = parse(group->config_json);
     const struct json *attributes = doc ? json_get(json_root(doc), "attributes") : NULL;
     /* Earlier releases stored an attribute with its sign. */
-    int64_t percent =
-        json_get_i64(attributes, "priority.factor", json_get_i64(attributes, "+priority.factor", 100));
+    int64_t percent = json_get_i64(attributes, model_name(ROW_PRIORITY_FACTOR),
+                                   json_get_i64(attributes, "+priority.factor", 100));
     json_free(doc);
     return (uint32_t)clamp(percent, 100);
 }
@@ -78,7 +80,7 @@ uint32_t policy_priority_percent(const struct group *group, const struct topic *
 bool policy_is_ordered(const struct group *group)
 {
     struct json_doc *doc = parse(group->config_json);
-    bool is_ordered = doc && json_get_bool(json_root(doc), "consumeMessageOrderly", false);
+    bool is_ordered = doc && model_get_bool(json_root(doc), ROW_ORDERLY);
     json_free(doc);
     return is_ordered;
 }

@@ -8,6 +8,7 @@
 #include "broker/state/static/static.h"
 #include "broker/state/tables/resizes.h"
 #include "common/base/cut.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/grpc_fields.h"
 #include "common/protocol/lite.h"
@@ -15,7 +16,7 @@
 /* The attributes are JSON that the broker has written, without blanks. Parsing them for each send would be slow. */
 static struct str type_of(const struct topic *topic)
 {
-    static const char member[] = "\"message.type\":\"";
+    static const char member[] = "\"" ATTR_MESSAGE_TYPE "\":\"";
     const char *at = topic->attributes ? strstr(topic->attributes, member) : NULL;
     struct str rest = at ? str_of(at + strlen(member)) : STR("");
     return str_cut(&rest, '"');

@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
+#include "common/model/model.h"
 #include "common/protocol/codes.h"
 
 #define LOG_EVERY_MS 10000u
@@ -50,10 +51,10 @@ static void refuse(const struct front *f, const struct request *req, struct thro
     usage->totals.refused_sends++;
     metric_add(&f->counters->quota_rate_refusals, 1);
     LOG_WARN_EVERY(LOG_EVERY_MS, "sends over a quota are refused", "subject=%s %s=%" PRIu64, usage->subject,
-                   quota_limit_name(limit), bucket->rate);
+                   model_quota_name(limit), bucket->rate);
     struct reply_to paced = gate_paced_reply(req->kept);
     reply_code(&paced, RC_SYSTEM_BUSY, REMARK_QUOTA "%s has %s=%" PRIu64 " on %s; retry in %" PRIu64 " ms",
-               usage->subject, quota_limit_name(limit), bucket->rate, f->settings->broker_name,
+               usage->subject, model_quota_name(limit), bucket->rate, f->settings->broker_name,
                bucket_wait_ms(bucket));
     gate_throttled(req->kept);
 }

@@ -14,6 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/retirement.h"
 
 #define ROUTE_WAIT_MS 60000u /* A new topic reaches the nameservers within this time. */
@@ -50,8 +51,8 @@ static int compare(const struct topic_target *t, const struct route_broker *grou
         if (str_copy(a->key, key, sizeof key))
             print_change(group->name, a->key, json_get_str(now, key), json_str(a));
     }
-    if (!json_get(then, "reserve.time"))
-        print_change(group->name, STR("reserve.time"), json_get_str(now, "reserve.time"), STR(""));
+    if (!json_get(then, ATTR_RESERVE_TIME))
+        print_change(group->name, STR(ATTR_RESERVE_TIME), json_get_str(now, ATTR_RESERVE_TIME), STR(""));
     int64_t queues = topic_config_of(config, 0).write_queues;
     if (t->model->static_topic && !static_config_is_static(config))
         escape_printf("On %s, the topic is now ordinary and was static.\n", group->name);

@@ -7,6 +7,7 @@
 #include "broker/service/answer.h"
 #include "broker/service/level.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 
@@ -37,9 +38,9 @@ static int read_limits(const struct remoting_cmd *cmd, uint64_t limits[QUOTA_LIM
 {
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++) {
         int64_t value;
-        if (remoting_i64(cmd, quota_limit_name(i), &value) != 0 || value < 0)
+        if (remoting_i64(cmd, model_quota_name(i), &value) != 0 || value < 0)
             return err_set(err, ERR_INVALID, "field %s must be a whole number, or 0 for no limit",
-                           quota_limit_name(i));
+                           model_quota_name(i));
         limits[i] = (uint64_t)value;
     }
     return 0;
@@ -74,7 +75,7 @@ static void write_quota(struct jw *w, const struct front *f, const struct quota 
     jw_put_cstr(w, "broker", f->settings->broker_name);
     jw_put_str(w, "subject", subject);
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-        jw_put_u64(w, quota_limit_name(i), quota->limits[i]);
+        jw_put_u64(w, model_quota_name(i), quota->limits[i]);
     jw_put_bool(w, "exists",
                 find_user(f, subject) || state_topic(f->state, quota_name(subject, QUOTA_TOPIC)));
     jw_put_u64(w, "connected", slots_taken(f->slots, quota));

@@ -12,6 +12,7 @@
 #include "broker/state/tables/resizes.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 #include "proto/command.pb-c.h"
 
 #define ATTRIBUTE_NODES_MAX 10000u
@@ -74,7 +75,7 @@ int resizer_check_kept(const struct request *req, const struct topic *t, uint32_
                    "the queues from %u on have %" PRIu64
                    " messages that %s keeps: lower only the write queues, copy "
                    "the messages with mqrecover restore-topic --carry, and then repeat this with --discard",
-                   read_queues, kept, t->is_compacted ? "compaction" : "reserve.time");
+                   read_queues, kept, t->is_compacted ? "compaction" : ATTR_RESERVE_TIME);
 }
 
 static bool phase_is_over(const struct front *f, const struct topic *t)

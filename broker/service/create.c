@@ -27,6 +27,9 @@
 #include "broker/state/tables/topics.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/model/model.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/internal_names.h"
 #include "common/protocol/lite.h"
@@ -125,13 +128,9 @@ static struct wish *wish_new(const struct front *f, struct str name, struct pend
 void front_inherit_attributes(const struct front *f, struct str topic, char *out)
 {
     struct buf *agreed = state_inherited_attributes(f->state, topic);
-    const char *json = (const char *)agreed->data;
     /* The group keeps its archive while a replica whose file lacks archiveUrl leads. */
     bool has_archive = settings_archives(f->settings) || state_archive(f->state)->head.origin != 0;
-    bool can_keep = !attributes_retention_fault(NULL, json, has_archive);
-    if (attributes_change(json, str_of(can_keep ? "" : "-reserve.time,-cleanup.policy"), NULL, out, NULL) !=
-        0)
-        *out = '\0';
+    attributes_inherit((const char *)agreed->data, has_archive, out);
     buf_unref(agreed);
 }
 
@@ -283,7 +282,7 @@ static bool is_ordered_elsewhere(const struct front *f, struct str topic)
     bool is_ordered = false;
     for (uint32_t i = 0; c && i < c->member_count && !is_ordered; i++) {
         struct object_view view = catalogue_view(c, object, c->members[i].name);
-        bool is_fifo = str_is(view_get(&view, FIELD_ATTRIBUTE "message.type"), "FIFO");
+        bool is_fifo = str_is(view_get(&view, FIELD_ATTRIBUTE ATTR_MESSAGE_TYPE), "FIFO");
         is_ordered = view_exists(&view, object) && (is_fifo || view_get(&view, FIELD_ORDER).p);
         view_clear(&view);
     }
@@ -402,13 +401,14 @@ static void propose_group(const struct front *f, struct str name, struct pending
     struct wish *w = wish_new(f, name, request);
     w->what.is_group = true;
     struct bld json = bld_of(GROUP_JSON_MAX);
-    bld_fmt(&json,
-            "{\"groupName\":\"%s\",\"consumeEnable\":true,\"consumeFromMinEnable\":true,"
-            "\"consumeBroadcastEnable\":true,\"consumeMessageOrderly\":false,"
-            "\"groupRetryPolicy\":{\"type\":\"CUSTOMIZED\"},"
-            "\"retryQueueNums\":1,\"retryMaxTimes\":16,\"brokerId\":0,\"whichBrokerWhenConsumeSlowly\":1,"
-            "\"notifyConsumerIdsChangedEnable\":true,\"groupSysFlag\":0,\"consumeTimeoutMinute\":15}",
-            w->what.name);
+    struct jw config = jw_of(&json);
+    jw_object(&config);
+    jw_put_cstr(&config, "groupName", w->what.name);
+    model_write_defaults(&config, MODEL_GROUP, 0);
+    jw_put_object(&config, model_name(ROW_RETRY_POLICY));
+    jw_put_cstr(&config, model_name(ROW_RETRY_TYPE), model_row(ROW_RETRY_TYPE)->usual);
+    jw_end_object(&config);
+    jw_end_object(&config);
     bld_bytes(&json, "", 1);
     struct buf *body = bld_take(&json);
     Ledgermq__Command__GroupPut put = LEDGERMQ__COMMAND__GROUP_PUT__INIT;

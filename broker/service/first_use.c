@@ -9,6 +9,7 @@
 #include "broker/request/gate.h"
 #include "broker/service/retirement.h"
 #include "broker/state/light/config.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/internal_names.h"
 #include "common/protocol/known_properties.h"
@@ -19,8 +20,8 @@
 #define QUEUES            4 /* Producers ask for so many when their send creates a topic. */
 #define PERM_RW           6u
 #define BINDING_NODES_MAX 8u /* This limits the JSON that names one attribute. */
-#define MAKE_LITE         "+message.type=LITE"
-#define MAKE_PRIORITY     "+message.type=PRIORITY"
+#define MAKE_LITE         "+" ATTR_MESSAGE_TYPE "=LITE"
+#define MAKE_PRIORITY     "+" ATTR_MESSAGE_TYPE "=PRIORITY"
 
 static bool is_on(const struct settings *s)
 {
@@ -49,7 +50,7 @@ static bool has_attribute(const struct topic *t, const char *json)
 
 static bool is_plain(const struct topic *t)
 {
-    return !has_attribute(t, "\"message.type\":") && !t->static_topic && !t->resize;
+    return !has_attribute(t, "\"" ATTR_MESSAGE_TYPE "\":") && !t->static_topic && !t->resize;
 }
 
 /* Creates the topic, or changes only its attributes and order flag. Returns false if the attributes do not fit. */
@@ -188,5 +189,5 @@ bool first_use_bind_group(const struct request *req, const struct group *group)
 
 bool first_use_keeps_order(const struct front *f, const struct topic *topic)
 {
-    return is_on(f->settings) && (topic->order || has_attribute(topic, "\"message.type\":\"FIFO\""));
+    return is_on(f->settings) && (topic->order || has_attribute(topic, "\"" ATTR_MESSAGE_TYPE "\":\"FIFO\""));
 }

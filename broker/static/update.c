@@ -249,9 +249,8 @@ static int read_settings(const struct request *req, struct update *u, struct err
     if (attributes_change(t ? before : inherited, remoting_str(req->cmd, "attributes"), NULL, u->attributes,
                           err) != 0)
         return ERR_INVALID;
-    const char *fault =
-        attributes_retention_fault(t ? before : NULL, u->attributes, settings_archives(f->settings));
-    return fault ? err_set(err, ERR_INVALID, "%s", fault) : 0;
+    return attributes_check(t ? before : NULL, u->attributes, state_level(f->state),
+                            settings_archives(f->settings), err);
 }
 
 static int read_wish(const struct request *req, struct update *u, struct err *err)

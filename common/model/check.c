@@ -7,7 +7,6 @@
 #include "common/auth/rules.h"
 #include "common/base/cut.h"
 #include "common/model/model.h"
-#include "common/protocol/quota.h"
 #include "common/protocol/reserve_time.h"
 #include "common/text/spelling.h"
 #include "common/text/user_file.h"

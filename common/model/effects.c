@@ -19,13 +19,13 @@ static int64_t rank_of(const struct model_row *row, struct str value)
 {
     char spelt[MODEL_TEXT_SIZE];
     int64_t number;
-    /* Brokers ignore a wrong value that an earlier release has stored. */
+    /* Brokers ignore a wrong value that an earlier release has stored, such as a reserve.time of "7days". */
+    if (row->type == MODEL_RETENTION_TIME)
+        return topic_reserve_minutes(value) > 0 ? topic_reserve_minutes(value) : NO_RANK;
     if (model_check(row, value, spelt, NULL) == 0)
         value = str_of(spelt);
     else if (row->type != MODEL_NUMBER || !str_to_i64(value, &number))
         value = str_of(row->usual);
-    if (row->type == MODEL_RETENTION_TIME)
-        return topic_reserve_minutes(value) > 0 ? topic_reserve_minutes(value) : NO_RANK;
     if (row->type == MODEL_SWITCH)
         return str_is(value, "true");
     if (row->type == MODEL_WORD)

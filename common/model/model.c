@@ -6,7 +6,6 @@
 #include "common/auth/rules.h"
 #include "common/protocol/catalogue.h"
 #include "common/protocol/lite.h"
-#include "common/protocol/quota.h"
 #include "common/protocol/retirement.h"
 #include "common/protocol/static_mapping.h"
 

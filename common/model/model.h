@@ -8,6 +8,7 @@
 #define COMMON_MODEL_H
 
 #include "common/json/json.h"
+#include "common/protocol/quota.h"
 
 #define MODEL_QUEUES_MAX 65536u /* Limits the queues of a topic on one broker group. */
 #define MODEL_TEXT_SIZE  320u   /* Limits a single value, a rule's wording and a row's path, with the NUL. */
@@ -119,6 +120,11 @@ const char *model_field(const struct model_row *row, char text[MODEL_TEXT_SIZE])
 static inline const char *model_name(enum model_id id)
 {
     return model_row(id)->name;
+}
+
+static inline const char *model_quota_name(enum quota_limit limit)
+{
+    return model_name((enum model_id)(ROW_MESSAGE_RATE + limit));
 }
 
 static inline bool model_is_attribute(const struct model_row *row)

@@ -5,6 +5,8 @@
 #ifndef COMMON_CATALOGUE_H
 #define COMMON_CATALOGUE_H
 
+#include "common/protocol/attribute_names.h"
+
 #define OBJECT_MEMBER "Member:"
 #define OBJECT_TOPIC  "Topic:"
 #define OBJECT_GROUP  "Group:"
@@ -28,7 +30,7 @@
 #define FIELD_SYS_FLAG     "sysFlag"
 #define FIELD_FILTER_TYPE  "filterType"
 #define FIELD_ATTRIBUTE    "attribute:" /* The attribute's name follows. */
-#define FIELD_RESERVE_TIME FIELD_ATTRIBUTE "reserve.time"
+#define FIELD_RESERVE_TIME FIELD_ATTRIBUTE ATTR_RESERVE_TIME
 #define FIELD_MODE         "mode:"    /* A consumer group's name follows. The value is as in "POP 0". */
 #define FIELD_BAN          "ban:"     /* The name of a consumer group that may not read the topic follows. */
 #define FIELD_DELETION     "deletion" /* "TIME MEMBER", beside a deletion that has yet to be followed */

@@ -15,7 +15,7 @@
 #define SETTING_EXISTS         "exists"
 #define SETTING_DISABLED       "disabledBy" /* It is listed even if all members have the same cause. */
 #define SETTING_STATIC         "static"
-#define SETTING_CLEANUP_POLICY FIELD_ATTRIBUTE "cleanup.policy"
+#define SETTING_CLEANUP_POLICY FIELD_ATTRIBUTE ATTR_CLEANUP_POLICY
 #define VALUE_UNSET            "(unset)"
 
 #endif

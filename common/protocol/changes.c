@@ -2,6 +2,7 @@
 #include "common/protocol/changes.h"
 
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 
 #define VARINT_MAX 10u   /* bytes */
@@ -106,8 +107,8 @@ enum topic_type topic_type_of(struct str name, bool system, bool ordered, struct
 
 uint32_t topic_traits_of(const struct json *attributes)
 {
-    struct str type = json_get_str(attributes, "message.type");
-    return (str_is(json_get_str(attributes, "cleanup.policy"), "COMPACTION") ? TRAIT_COMPACTED : 0) |
+    struct str type = json_get_str(attributes, ATTR_MESSAGE_TYPE);
+    return (str_is(json_get_str(attributes, ATTR_CLEANUP_POLICY), "COMPACTION") ? TRAIT_COMPACTED : 0) |
            (str_is(type, "LITE") ? TRAIT_LITE : 0) | (str_is(type, "PRIORITY") ? TRAIT_PRIORITY : 0) |
            (str_is(type, "MIXED") ? TRAIT_MIXED : 0);
 }

@@ -15,11 +15,4 @@
 enum quota_limit { QUOTA_MESSAGES, QUOTA_BYTES, QUOTA_CONNECTIONS, QUOTA_LIMITS };
 #define QUOTA_RATES QUOTA_CONNECTIONS
 
-/* Returns the name of a limit in requests, JSON and messages. */
-static inline const char *quota_limit_name(enum quota_limit limit)
-{
-    static const char *const names[QUOTA_LIMITS] = {"messagesPerSecond", "bytesPerSecond", "connections"};
-    return names[limit];
-}
-
 #endif

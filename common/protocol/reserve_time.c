@@ -2,6 +2,7 @@
 #include "common/protocol/reserve_time.h"
 
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 
 int64_t topic_reserve_minutes(struct str value)
 {
@@ -18,6 +19,6 @@ int64_t topic_reserve_minutes(struct str value)
 
 int64_t reserve_kept_minutes_of(const struct json *attributes)
 {
-    return reserve_kept_minutes(topic_reserve_minutes(json_get_str(attributes, "reserve.time")),
-                                str_is(json_get_str(attributes, "cleanup.policy"), "COMPACTION"));
+    return reserve_kept_minutes(topic_reserve_minutes(json_get_str(attributes, ATTR_RESERVE_TIME)),
+                                str_is(json_get_str(attributes, ATTR_CLEANUP_POLICY), "COMPACTION"));
 }

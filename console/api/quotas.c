@@ -1,6 +1,7 @@
 /* quotas.c - joins the brokers' lists of quotas; see quotas.h. */
 #include "console/api/quotas.h"
 
+#include "common/model/model.h"
 #include "common/protocol/quota.h"
 #include "console/api/fanout.h"
 
@@ -16,7 +17,7 @@ static void write_row(struct jw *w, const char *broker, const struct json *quota
     jw_put_cstr(w, "broker", broker);
     jw_put_str(w, "subject", json_get_str(quota, "subject"));
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-        jw_put_i64(w, quota_limit_name(i), json_get_i64(quota, quota_limit_name(i), 0));
+        jw_put_i64(w, model_quota_name(i), json_get_i64(quota, model_quota_name(i), 0));
     jw_put_bool(w, "exists", json_get_bool(quota, "exists", true));
     jw_put_i64(w, "connected", json_get_i64(quota, "connected", 0));
     jw_put_i64(w, "refusedSends", json_get_i64(quota, "refusedSends", 0));

@@ -9,6 +9,7 @@
 #include "broker/grpc/core/values.h"
 #include "common/base/log.h"
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/grpc_fields.h"
 #include "common/protocol/queue_places.h"
@@ -174,7 +175,7 @@ static struct route_group read_group(struct call *call, const struct json *group
         .readable = perm & PERM_READ,
         .writable = perm & (PERM_WRITE | PERM_KEEPS_PLACE),
         .is_local = strcmp(broker->name, call->gateway->front->settings->broker_name) == 0,
-        .type = values_string(arena, json_get_str(json_get(topic, "attributes"), "message.type")),
+        .type = values_string(arena, json_get_str(json_get(topic, "attributes"), ATTR_MESSAGE_TYPE)),
         .address = values_string(arena, json_get_str(group, "address"))};
 }
 

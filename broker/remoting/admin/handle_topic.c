@@ -151,11 +151,9 @@ static bool complete_wish(const struct request *req, struct topic_wish *t, struc
     if (!fault &&
         attributes_change(old ? t->attributes_before : inherited, text, map, t->attributes, &err) != 0)
         fault = err.text;
-    if (!fault && state_level(f->state) < LEVEL_STATIC && strstr(t->attributes, "\"" ATTR_PAUSED_FOR "\":"))
-        fault = ATTR_PAUSED_FOR ": not every broker of the group runs a version that knows it";
-    if (!fault)
-        fault = attributes_retention_fault(old ? t->attributes_before : NULL, t->attributes,
-                                           settings_archives(f->settings));
+    if (!fault && attributes_check(old ? t->attributes_before : NULL, t->attributes, state_level(f->state),
+                                   settings_archives(f->settings), &err) != 0)
+        fault = err.text;
     if (!fault && resizer_check_kept(req, old, final_read_queues(req, old, t), t->attributes, &err) != 0)
         fault = err.text;
     if (fault)

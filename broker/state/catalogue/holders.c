@@ -2,6 +2,7 @@
 #include "broker/state/catalogue/holders.h"
 
 #include "common/base/cut.h"
+#include "common/protocol/attribute_names.h"
 
 #define PERM_WRITE 2
 
@@ -20,7 +21,7 @@ bool holders_allows_writes(struct str permission)
 
 static uint32_t ordered_queues(const struct object_view *view)
 {
-    if (!view_get(view, FIELD_ORDER).p && !str_is(view_get(view, FIELD_ATTRIBUTE "message.type"), "FIFO"))
+    if (!view_get(view, FIELD_ORDER).p && !str_is(view_get(view, FIELD_ATTRIBUTE ATTR_MESSAGE_TYPE), "FIFO"))
         return 0;
     if (!holders_allows_writes(view_get(view, FIELD_PERM)) && view_get(view, FIELD_DRAINED).p)
         return 0;

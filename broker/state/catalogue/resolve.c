@@ -1,5 +1,6 @@
 /* resolve.c - decides which value of a field holds when several records speak of it. */
 #include "broker/state/catalogue/view.h"
+#include "common/model/model.h"
 #include "common/protocol/reserve_time.h"
 
 static struct view_field field_of(const struct catalogue_record *r)
@@ -20,21 +21,6 @@ static struct rule rule_of(const struct view_field *field)
     return rule;
 }
 
-static struct rule stricter_rule(struct rule a, const struct rule *b)
-{
-    if (a.allows != b->allows)
-        return a.allows ? *b : a;
-    bool same_sources = a.source_count == b->source_count &&
-                        memcmp(a.sources, b->sources, a.source_count * sizeof *a.sources) == 0;
-    if (a.allows) {
-        a.actions &= same_sources ? b->actions : 0;
-    } else {
-        a.actions |= b->actions;
-        a.source_count = same_sources ? a.source_count : 0;
-    }
-    return a;
-}
-
 /* Neither of two passwords is the stricter one. Nor is either of two lists of roles, since a role may deny. */
 static bool is_incomparable(struct str field)
 {
@@ -49,7 +35,8 @@ static void restrict_field(struct object_view *view, struct str name, const stru
     struct view_field result = own && is_incomparable(name) ? *own : (struct view_field){.name = name};
     struct bld bytes = bld_of(RULE_BYTES_MAX);
     if (str_starts(name, FIELD_RULE)) {
-        struct rule theirs = rule_of(other), rule = stricter_rule(rule_of(own), &theirs);
+        struct rule theirs = rule_of(other), rule = rule_of(own);
+        model_rule_restrict(&rule, &theirs);
         result.is_set = rule.actions != 0;
         if (result.is_set)
             rule_write(&bytes, &rule);

@@ -7,6 +7,7 @@
 #include "broker/state/tables/resizes.h"
 #include "common/base/cut.h"
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/resize.h"
 
 #define ATTRIBUTE_NODES_MAX 10000u
@@ -168,7 +169,7 @@ void topic_install(struct state *s, const struct entry *e, char *name, const str
         const struct view_field *field = &wanted->fields[i];
         resizes |=
             str_is(field->name, FIELD_QUEUES) && !view_fields_equal(field, view_find(&next, field->name));
-        if (!exists || !str_is(field->name, FIELD_ATTRIBUTE "cleanup.policy"))
+        if (!exists || !str_is(field->name, FIELD_ATTRIBUTE ATTR_CLEANUP_POLICY))
             view_put(&next, field);
     }
     put_topic(s, e, name, &next, resizes);

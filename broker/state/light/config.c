@@ -3,6 +3,7 @@
 
 #include "broker/state/light/light.h"
 #include "common/json/json.h"
+#include "common/protocol/attribute_names.h"
 
 #define NODES_MAX 10000u
 
@@ -32,7 +33,7 @@ struct lite_group_config lite_group_config(const struct group *g)
 bool lite_is_parent(const struct topic *t)
 {
     struct json_doc *doc;
-    bool is_lite = str_is(json_get_str(parse(t ? t->attributes : NULL, &doc), "message.type"), "LITE");
+    bool is_lite = str_is(json_get_str(parse(t ? t->attributes : NULL, &doc), ATTR_MESSAGE_TYPE), "LITE");
     json_free(doc);
     return is_lite;
 }

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "broker/state/internal.h"
+#include "common/model/model.h"
 #include "common/protocol/catalogue.h"
 
 _Static_assert(TOPIC_PLAIN_MAX <= ACCOUNT_NAME_MAX, "a subject has room for the name of a topic");
@@ -19,7 +20,7 @@ int quota_check(struct str subject, const uint64_t limits[QUOTA_LIMITS], struct 
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
         if (limits[i] > QUOTA_LIMIT_MAX)
             return err_set(err, ERR_INVALID, "%s must be a whole number from 0 to %" PRId64,
-                           quota_limit_name(i), QUOTA_LIMIT_MAX);
+                           model_quota_name(i), QUOTA_LIMIT_MAX);
     if (account_name_ok(quota_name(subject, QUOTA_USER)))
         return 0;
     struct str topic = quota_name(subject, QUOTA_TOPIC);

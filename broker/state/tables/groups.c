@@ -6,6 +6,7 @@
  */
 #include "broker/state/internal.h"
 #include "common/json/json.h"
+#include "common/model/model.h"
 #include "common/protocol/catalogue.h"
 
 #define CONFIG_NODES_MAX 10000u
@@ -30,12 +31,12 @@ static void config_set(struct group *g, struct str text)
 {
     struct json_doc *doc = NULL;
     const struct json *root = json_parse(text, CONFIG_NODES_MAX, &doc, NULL) == 0 ? json_root(doc) : NULL;
-    g->consume_enable = json_get_bool(root, "consumeEnable", true);
-    g->consume_broadcast_enable = json_get_bool(root, "consumeBroadcastEnable", true);
-    g->notify_ids_changed = json_get_bool(root, "notifyConsumerIdsChangedEnable", true);
-    g->retry_queues = (int32_t)json_get_i64(root, "retryQueueNums", 1);
-    g->retry_max_times = (int32_t)json_get_i64(root, "retryMaxTimes", 16);
-    g->broker_when_slow = (uint32_t)json_get_i64(root, "whichBrokerWhenConsumeSlowly", 1);
+    g->consume_enable = model_get_bool(root, ROW_CONSUME);
+    g->consume_broadcast_enable = model_get_bool(root, ROW_BROADCAST);
+    g->notify_ids_changed = model_get_bool(root, ROW_NOTIFY_MEMBERS);
+    g->retry_queues = (int32_t)model_get_i64(root, ROW_RETRY_QUEUES);
+    g->retry_max_times = (int32_t)model_get_i64(root, ROW_RETRIES);
+    g->broker_when_slow = (uint32_t)model_get_i64(root, ROW_BROKER_WHEN_SLOW);
     json_free(doc);
     free(g->config_json);
     g->config_json = mem_new(text.len + 1, 1);

@@ -10,6 +10,8 @@
 
 #include "broker/state/internal.h"
 #include "common/json/json.h"
+#include "common/model/model.h"
+#include "common/protocol/attribute_names.h"
 #include "common/protocol/catalogue.h"
 #include "common/protocol/retirement.h"
 
@@ -74,13 +76,13 @@ static void attributes_set(struct topic *t, struct str text)
     t->attributes = mem_new(text.len + 1, 1);
     memcpy(t->attributes, text.p, text.len);
     if (json_parse(text, ATTRIBUTE_NODES_MAX, &doc, NULL) == 0) {
-        t->once = json_get_bool(json_root(doc), "deduplicate", false);
-        t->durability = durability_named(json_get_str(json_root(doc), "durability"));
-        t->trace_percent = topic_trace_percent(json_get_str(json_root(doc), "trace"));
-        t->is_compacted = str_is(json_get_str(json_root(doc), "cleanup.policy"), "COMPACTION");
+        t->once = model_get_bool(json_root(doc), ROW_DEDUPLICATE);
+        t->durability = durability_named(json_get_str(json_root(doc), model_name(ROW_DURABILITY)));
+        t->trace_percent = topic_trace_percent(json_get_str(json_root(doc), model_name(ROW_TRACE)));
+        t->is_compacted = str_is(json_get_str(json_root(doc), ATTR_CLEANUP_POLICY), "COMPACTION");
         t->is_paused = json_get_str(json_root(doc), ATTR_PAUSED_FOR).len > 0;
         t->reserve_minutes =
-            MAX(topic_reserve_minutes(json_get_str(json_root(doc), "reserve.time")), RESERVE_DEFAULT);
+            MAX(topic_reserve_minutes(json_get_str(json_root(doc), ATTR_RESERVE_TIME)), RESERVE_DEFAULT);
     }
     json_free(doc);
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/protocol/quota.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/planning.h"
@@ -25,7 +26,7 @@ static void report_steps(struct admin *a, const struct plan *p)
         report_text(a, s->subject);
         report_text(a, s->broker);
         for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-            report_i64(a, json_get_i64(json_root(after), quota_limit_name(i), 0));
+            report_i64(a, json_get_i64(json_root(after), model_quota_name(i), 0));
         report_text(a, planning_result(s));
         json_free(after);
     }
@@ -44,9 +45,9 @@ static int update_quota(struct admin *a, struct err *err)
     struct admin_out args;
     begin_arguments(a, &args);
     jw_put_object(&args.w, "settings");
-    planning_put(a, &args, quota_limit_name(QUOTA_MESSAGES), 'm');
-    planning_put(a, &args, quota_limit_name(QUOTA_BYTES), 'y');
-    planning_put(a, &args, quota_limit_name(QUOTA_CONNECTIONS), 'o');
+    planning_put(a, &args, model_quota_name(QUOTA_MESSAGES), 'm');
+    planning_put(a, &args, model_quota_name(QUOTA_BYTES), 'y');
+    planning_put(a, &args, model_quota_name(QUOTA_CONNECTIONS), 'o');
     jw_end_object(&args.w);
     return planning_run(a, preview_set_quota, &args, report_steps, err);
 }

@@ -7,6 +7,7 @@
 #include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 
 #define TABLE_BYTES_MAX (1u << 30) /* Limits the file of one table. */
 
@@ -20,7 +21,8 @@ struct member {
 static void put_row(struct jw *json, const struct json *row)
 {
     const struct json *attributes = json_get(row, "attributes");
-    if (!str_is(json_get_str(attributes, "queue.type"), "BatchCQ")) {
+    const struct model_row *queue_type = model_row(ROW_QUEUE_TYPE);
+    if (!str_is(model_get_str(attributes, ROW_QUEUE_TYPE), "BatchCQ")) {
         jw_node(json, row);
         return;
     }
@@ -34,7 +36,7 @@ static void put_row(struct jw *json, const struct json *row)
     jw_put_object(json, "attributes");
     for (const struct json *n = attributes->first; n; n = n->next) {
         jw_key_str(json, n->key);
-        jw_str(json, str_is(n->key, "queue.type") ? STR("SimpleCQ") : json_str(n));
+        jw_str(json, str_is(n->key, queue_type->name) ? str_of(queue_type->usual) : json_str(n));
     }
     jw_end_object(json);
     jw_end_object(json);
@@ -114,9 +116,9 @@ static void report_attribute(const struct json_doc *topics, const char *attribut
 int java_tables_write_definitions(struct target *t, const struct json_doc *topics, struct store_writer *w,
                                   struct err *err)
 {
-    report_attribute(topics, "durability");
-    report_attribute(topics, "deduplicate");
-    report_attribute(topics, "trace");
+    for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
+        if (model_is_attribute(row) && (row->flags & MODEL_OURS))
+            report_attribute(topics, row->name);
     int rc = write_table(w, "config/topics.json", &(struct member){topics, "topicConfigTable", true}, 1, err);
     rc = rc != 0 ? rc : write_groups(t, w, err);
     if (rc != 0)

@@ -5,51 +5,28 @@
 
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/protocol/internal_names.h"
 #include "common/protocol/lite.h"
 
-#define PERMISSIONS_MAX 7
-#define LIST_ROWS_MAX   256u
+#define LIST_ROWS_MAX 256u
 
-struct attribute {
-    const char *name;
-    const char *only_value, *missing_feature; /* Both are NULL if any value can move. */
-    bool is_permanent;                        /* RocketMQ does not let it change. */
-};
+static bool is_rocketmq_attribute(const struct model_row *row)
+{
+    return row && model_is_attribute(row) && !(row->flags & MODEL_OURS);
+}
 
-static const struct attribute topic_attributes[] = {
-    {"queue.type", "SimpleCQ", "batch queues", true},
-    {"cleanup.policy", "DELETE", "import of compacted topics", true},
-    {"reserve.time", "-1", "import of a retention time for single topics", false},
-    {.name = "message.type"},
-    {.name = ATTR_LITE_EXPIRATION},
-    {0},
-};
-
-static const struct attribute group_attributes[] = {
-    {.name = "priority.factor"},
-    {.name = ATTR_LITE_BIND_TOPIC},
-    {.name = ATTR_LITE_MODEL},
-    {.name = ATTR_LITE_QUOTA},
-    {.name = ATTR_LITE_WILDCARD},
-    {.name = ATTR_LITE_RESET_EXCLUSIVE},
-    {.name = ATTR_LITE_RESET_UNSUBSCRIBE},
-    {.name = ATTR_LITE_MAX_EVENTS},
-    {0},
-};
-
-static void check_attributes(struct job *job, const char *what, const struct json *row,
-                             const struct attribute *known)
+static void check_attributes(struct job *job, const char *what, const struct json *row, enum model_id parent)
 {
     for (const struct json *n = json_first(row, "attributes"); n; n = n->next) {
-        const struct attribute *a = known;
-        while (a->name && !str_is(n->key, a->name))
-            a++;
+        const struct model_row *a = model_member(model_row(parent)->kind, parent, n->key);
+        bool is_known = is_rocketmq_attribute(a);
         struct str value = json_str(n);
-        if (!a->name || (a->only_value && !str_is(value, a->only_value)))
-            problems_add(&job->problems, a->is_permanent ? REFUSAL_TOPIC : REFUSAL_ATTRIBUTE,
+        if (!is_known || (a->not_migrated && !str_is(value, a->usual)))
+            problems_add(&job->problems,
+                         is_known && (a->flags & MODEL_FIXED_IN_ROCKETMQ) ? REFUSAL_TOPIC : REFUSAL_ATTRIBUTE,
                          "%s %.*s has %.*s=%.*s, and LedgerMQ has no %s", what, TEXT_OF(row->key),
-                         TEXT_OF(n->key), TEXT_OF(value), a->name ? a->missing_feature : "such attribute");
+                         TEXT_OF(n->key), TEXT_OF(value), is_known ? a->not_migrated : "such attribute");
     }
 }
 
@@ -66,8 +43,8 @@ void definitions_check_topic(struct job *job, const struct json *row, bool is_st
 {
     check_range(job, row, "readQueueNums", is_static ? 0 : 1, TOPIC_QUEUES_MAX);
     check_range(job, row, "writeQueueNums", is_static ? 0 : 1, TOPIC_QUEUES_MAX);
-    check_range(job, row, "perm", 0, PERMISSIONS_MAX);
-    check_attributes(job, "topic", row, topic_attributes);
+    check_range(job, row, model_name(ROW_PERM), 0, model_row(ROW_PERM)->max);
+    check_attributes(job, "topic", row, ROW_TOPIC_ATTRIBUTES);
 }
 
 bool definitions_is_broadcast_offset(struct str group)
@@ -99,7 +76,7 @@ void definitions_check_group(struct job *job, const struct json *row)
 {
     if (!str_is(row->key, TOPIC_OUTBOX)) /* It is left out. */
         definitions_check_group_name(job, row->key);
-    check_attributes(job, "group", row, group_attributes);
+    check_attributes(job, "group", row, ROW_GROUP_ATTRIBUTES);
     /* RocketMQ checks the values of the other attributes itself. */
     struct str parent = json_get_str(json_get(row, "attributes"), ATTR_LITE_BIND_TOPIC);
     if (parent.len > 0 && !job_is_valid_topic(parent))
@@ -115,10 +92,12 @@ uint32_t definitions_queue_count(const struct json *row)
 }
 
 /* A request has changes of attributes, so the absent ones must be removed by name. */
-static void write_attributes(struct jw *w, const struct json *attributes, const struct attribute *known)
+static void write_attributes(struct jw *w, const struct json *attributes, enum model_kind kind)
 {
     jw_put_object(w, "attributes");
-    for (const struct attribute *a = known; a->name; a++) {
+    for (const struct model_row *a = model_rows(kind); a; a = model_next(a)) {
+        if (!is_rocketmq_attribute(a))
+            continue;
         struct str value = json_get_str(attributes, a->name);
         char change[64];
         snprintf(change, sizeof change, "%c%s", value.len > 0 ? '+' : '-', a->name);
@@ -146,7 +125,7 @@ int definitions_add(struct definitions *list, const struct json *row, uint32_t r
             jw_node(w, n);
         }
     }
-    write_attributes(w, json_get(row, "attributes"), is_topic ? topic_attributes : group_attributes);
+    write_attributes(w, json_get(row, "attributes"), is_topic ? MODEL_TOPIC : MODEL_GROUP);
     jw_end_object(w);
     return list->count == LIST_ROWS_MAX ? definitions_send(list, err) : 0;
 }

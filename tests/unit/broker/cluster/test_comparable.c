@@ -96,8 +96,7 @@ START_TEST(a_rule_is_shown_with_its_addresses)
     ck_assert_int_eq(source_parse(STR("2001:db8::1"), &rule.sources[1], NULL), 0);
     struct bld bytes = bld_of(RULE_BYTES_MAX), text = bld_of(SHARD_BYTES_MAX);
     rule_write(&bytes, &rule);
-    comparable_describe(STR("User:u"), STR(RULE_ON_T), &(struct view_field){.value = buf_str(bytes.b)},
-                        &text);
+    comparable_describe(STR(RULE_ON_T), &(struct view_field){.value = buf_str(bytes.b)}, &text);
     ck_assert(str_is(buf_str(text.b), "Deny Pub from 192.0.2.0/24,2001:db8::1"));
     bld_drop(&bytes);
     bld_drop(&text);
