@@ -1,6 +1,7 @@
 /* catalogue_status.c - sends CATALOGUE_STATUS, and reads the pages of CATALOGUE_DIFFERENCES. */
 #include "admin/catalogue_status.h"
 
+#include "admin/retention.h"
 #include "common/json/json_put.h"
 
 #define DIFFERENCES_BYTES_MAX (64u << 20)
@@ -28,12 +29,11 @@ bool catalogue_status_has_member(const struct json_doc *status, const char *name
     return false;
 }
 
+/* Goes on with an open list of differences, and ends it and its object. */
 static int copy_pages(struct site site, const struct route_broker *b, struct jw *w, struct err *err)
 {
     uint64_t hidden = 0;
     int64_t cursor = 0;
-    jw_object(w);
-    jw_put_array(w, "differences");
     for (uint32_t pages = 0; cursor >= 0 && pages < PAGES_MAX && !w->out->full; pages++) {
         struct remoting_out q;
         struct json_doc *page;
@@ -62,13 +62,16 @@ static int copy_pages(struct site site, const struct route_broker *b, struct jw 
     return 0;
 }
 
-int catalogue_differences_load(struct site site, const struct route_broker *b, struct json_doc **out,
-                               struct err *err)
+int catalogue_differences_load(struct site site, const struct route_broker *b, const struct json_doc *status,
+                               struct json_doc **out, struct err *err)
 {
     struct bld text = bld_of(DIFFERENCES_BYTES_MAX);
     struct jw w = jw_of(&text);
     *out = NULL;
-    int rc = copy_pages(site, b, &w, err);
+    jw_object(&w);
+    jw_put_array(&w, "differences");
+    int rc = retention_write_differences(site, status, &w, err);
+    rc = rc != 0 ? rc : copy_pages(site, b, &w, err);
     rc = rc != 0 ? rc : json_parse(buf_str(text.b), SITE_NODES_MAX, out, err);
     bld_drop(&text);
     return rc;

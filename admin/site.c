@@ -3,6 +3,11 @@
 
 #include <stdlib.h>
 
+#include "common/config/conf.h"
+#include "common/json/json_put.h"
+
+#define SETTINGS_BYTES_MAX (16u << 20) /* Limits the settings of a server, as JSON. */
+
 int site_error_of(int32_t response_code, int otherwise)
 {
     switch (response_code) {
@@ -72,6 +77,25 @@ int site_parse(struct answer *answer, struct json_doc **out, struct err *err)
     int rc = json_parse(answer_body(answer), SITE_NODES_MAX, out, err);
     answer_release(answer);
     return rc;
+}
+
+static int put_setting(void *w, uint32_t line, struct str key, struct str value)
+{
+    (void)line;
+    jw_key_str(w, key);
+    jw_str(w, value);
+    return 0;
+}
+
+int site_parse_settings(struct answer *answer, struct json_doc **out, struct err *err)
+{
+    struct bld text = bld_of(SETTINGS_BYTES_MAX);
+    struct jw w = jw_of(&text);
+    jw_object(&w);
+    conf_each_property(answer_body(answer), put_setting, &w);
+    jw_end_object(&w);
+    answer_release(answer);
+    return site_parse(&(struct answer){.body = bld_take(&text)}, out, err);
 }
 
 int site_group_json(struct site site, const struct route_broker *b, struct remoting_out *q,

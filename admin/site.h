@@ -47,6 +47,8 @@ int site_namesrv_json(struct site site, struct remoting_out *q, struct json_doc 
                       struct err *err) MUSTCHECK;
 /* The body of an answer as JSON; the answer is released. */
 int site_parse(struct answer *answer, struct json_doc **out, struct err *err) MUSTCHECK;
+/* The same for a body of Java properties, as servers tell their settings. It becomes one object of texts. */
+int site_parse_settings(struct answer *answer, struct json_doc **out, struct err *err) MUSTCHECK;
 /* The first element of the array or object `key` of an answer; NULL if there is none, or no answer. */
 const struct json *site_first(const struct json_doc *doc, const char *key);
 

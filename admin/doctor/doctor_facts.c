@@ -360,7 +360,7 @@ static void ask_catalogue(struct site site, struct doctor_facts *facts, struct g
         rc = load_catalogue(site, g, true, &err);
     if (rc != 0 && !g->lacks_catalogue)
         record_failure(facts, g->route.name, "", "the members of the cluster", &err);
-    if (compares && catalogue_differences_load(site, &g->route, &g->differences, &err) != 0)
+    if (compares && catalogue_differences_load(site, &g->route, g->catalogue, &g->differences, &err) != 0)
         g->comparison_error = err;
 }
 

@@ -3,6 +3,7 @@
 
 #include "admin/catalogue_status.h"
 #include "admin/plans/deletion.h"
+#include "admin/retention.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/protocol/lite.h"
@@ -58,7 +59,7 @@ static int ask_source(struct equalization *e, struct err *err)
     struct str obstacle = json_get_str(json_root(e->status), "obstacle");
     if (obstacle.len > 0)
         return err_set(err, ERR_UNSUPPORTED, "%s shares nothing: %.*s", name, (int)obstacle.len, obstacle.p);
-    return catalogue_differences_load(site, e->source, &e->differences, err);
+    return catalogue_differences_load(site, e->source, e->status, &e->differences, err);
 }
 
 /* ---- topics ---- */
@@ -170,6 +171,8 @@ static int plan_setting(struct equalization *e, const struct json *row, struct e
     add_changes(e, row, own);
     if (str_is(setting, SETTING_STATIC) || str_is(setting, SETTING_CLEANUP_POLICY))
         obstacle = "it is set when a topic is created";
+    if (str_is(json_get_str(row, "object"), OBJECT_RETENTION))
+        obstacle = "change it with updateBrokerConfig, or in broker.conf";
     for (uint32_t i = first; i < e->count && !obstacle && str_is(setting, FIELD_RESERVE_TIME); i++)
         obstacle = retention_obstacle(e, &e->changes[i]);
     int rc = 0;

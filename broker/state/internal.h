@@ -433,6 +433,9 @@ void accounts_drop(struct state *s, struct str subject);
 /* Limits that are all 0 remove the quota. */
 void quotas_put(struct state *s, struct str subject, const uint64_t *limits);
 
+/* ---- overrides.c ---- An empty value removes the setting. Both texts must fit struct override. */
+void overrides_put(struct state *s, struct str name, struct str value);
+
 /* ---- bans.c and request_mode_table.c ---- The consumer group need not exist. */
 struct request_mode;
 void bans_put(struct state *s, const struct entry *e, struct str group, const struct topic *t, bool banned);

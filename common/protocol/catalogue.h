@@ -18,6 +18,7 @@
 #define MEMBER_JOINING   "joining" /* It has yet to inherit what the others agree on. */
 #define MEMBER_JOINED    "joined"
 #define FIELD_RETIREMENT "retirement"
+#define FIELD_SETTING    "setting:" /* The name of a retention setting follows. */
 
 #define TOPIC_IS_ORDINARY  "ordinary"
 #define TOPIC_IS_STATIC    "static"

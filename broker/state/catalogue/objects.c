@@ -40,6 +40,7 @@ static void member_describe(const struct state *s, struct str name, struct objec
         struct str text = str_of(retirement->value);
         view_set(view, FIELD_RETIREMENT, str_cut(&text, ' '));
     }
+    settings_describe(s, view);
 }
 
 static void group_describe(const struct state *s, struct str name, struct object_view *view)

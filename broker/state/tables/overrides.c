@@ -23,7 +23,7 @@ static void add(struct state *s, struct str key, struct str value)
     sorted_add(&s->overrides, o->key);
 }
 
-static void put(struct state *s, struct str name, struct str value)
+void overrides_put(struct state *s, struct str name, struct str value)
 {
     struct key key = key_named(overrides_table.letter, name);
     char *old = sorted_find(&s->overrides, name);
@@ -36,6 +36,8 @@ static void put(struct state *s, struct str name, struct str value)
     } else {
         delta_delete(&s->delta, &key);
     }
+    s->changes.overrides = true;
+    catalogue_note_member(s);
 }
 
 static void apply_put(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
@@ -50,11 +52,10 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
         return;
     }
     for (size_t i = 0; i < cmd->n_settings; i++)
-        put(s, str_of(cmd->settings[i]->key), str_of(cmd->settings[i]->value));
+        overrides_put(s, str_of(cmd->settings[i]->key), str_of(cmd->settings[i]->value));
     /* brokerPermission changes the route of every topic, and nameservers take routes from a new version only. */
     version_bump(s, &s->topics_version, e);
-    s->changes.topics = s->changes.overrides = true;
-    catalogue_note_member(s);
+    s->changes.topics = true;
 }
 
 static int load(struct state *s, struct rd *key, struct rd *value)

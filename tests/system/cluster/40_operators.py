@@ -18,7 +18,7 @@ from selection import long_case
 from static_topics import Cluster
 
 PUT_GROUP, PUT_GROUPS, GET_GROUP, CREATE_USER, CREATE_ACL, UPDATE_QUOTA = 200, 225, 352, 3001, 3006, 30070
-RUNTIME_INFO, STATUS, DIFFERENCES, NO_PERMISSION = 28, 30122, 30123, 16
+GET_CONFIG, RUNTIME_INFO, STATUS, DIFFERENCES, NO_PERMISSION = 26, 28, 30122, 30123, 16
 USUAL = {"diskHigh", "fewDescriptors", "fewVoters", "loopbackAddress", "noBackup", "noGroupAddress", "replicaBehind"}
 ANN, BOB = ("ann", "ann's long secret"), ("bob", "bob's long secret")
 
@@ -218,11 +218,32 @@ def a_shorter_retention_is_counted_first(root):
     until(lambda: "--discard" in admin("equalizeGroups", "--from", "a"), "the messages are old")
     assert "T on b: would remove 3 messages" in admin("equalizeGroups", "--from", "a", "--yes", want=1)
     stays = {("stays", "Topic:U", "attribute:reserve.time"), ("stays", "Topic:Compacted", "attribute:cleanup.policy")}
-    assert equalize("--yes", "--discard", want=3) == stays | {("SHORTENS", "Topic:T", "attribute:reserve.time")}
-    assert equalize() == stays
+    topics = "--names", "Topic:*"
+    assert equalize("--yes", "--discard", *topics, want=3) == stays | {("SHORTENS", "Topic:T", "attribute:reserve.time")}
+    assert equalize(*topics) == stays and ("stays", "Retention", "archive") in equalize()
 
 
-TESTS = (differences_are_named_and_removed, many_differences_come_in_pages, accounts_are_shown_only_to_super_users,
+def a_new_group_keeps_messages_as_long_as_the_others(root):
+    cluster = joined(Cluster(root, "abc", running="ab"))
+
+    def retention(name):
+        lines = cluster.at(name).call(GET_CONFIG)[1].decode().splitlines()
+        settings = dict(line.split("=", 1) for line in lines)
+        return settings["fileReservedTime"], settings["retainUnreadMessages"]
+
+    def configure(where, key, value):
+        return admin("updateBrokerConfig", *where, "-k", key, "-v", value)
+
+    configure(("-c", "DefaultCluster"), "fileReservedTime", "90d")
+    configure(("-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}"), "retainUnreadMessages", "true")
+    cluster.groups["c"].replicas[0].start()
+    cluster.wait()
+    joined(cluster, "abc")
+    assert retention("c") == ("2160", "false")
+    assert findings() == {("groupsDiffer", "Retention retainUnreadMessages a: true; b, c: false")}
+
+
+TESTS = (a_new_group_keeps_messages_as_long_as_the_others, differences_are_named_and_removed, many_differences_come_in_pages, accounts_are_shown_only_to_super_users,
          a_disabled_user_is_named_and_repaired, a_group_without_the_catalogue_is_a_note, useless_nameservers_are_named,
          a_shorter_retention_is_counted_first)
 

@@ -18,14 +18,14 @@ from scaling import create, ordinary
 from static_topics import TOPIC_CONFIG, Cluster
 
 OF_THE_TEST_BED = "diskHigh,fewDescriptors,fewVoters,loopbackAddress,noBackup"
-ROUTE, TOPIC_LIST, DIFFERENCES, NO_PERMISSION, BUSY = 105, 206, 30123, 16, 2
+SETTINGS, ROUTE, TOPIC_LIST, DIFFERENCES, NO_PERMISSION, BUSY = 26, 105, 206, 30123, 16, 2
 CRITICAL, WARNING = 4, 3
 # Each turns a response's header and body into what is sent instead. None closes the connection.
 FAULTS = {
     "refused": lambda header, _: frame(header | {"code": NO_PERMISSION, "remark": "no permission"}),
     "busy": lambda header, _: frame(header | {"code": BUSY, "remark": "busy"}),
     "closed": lambda *_: None,
-    "cut": lambda header, body: frame(header, body[: len(body) // 2]),
+    "cut": lambda header, body: frame(header, body[: len(body) // 8]),  # Half of the settings would still answer doctor.
     "empty": lambda header, _: frame(header),
     "other JSON": lambda header, _: frame(header, b'{"other":1}'),
 }
@@ -89,7 +89,7 @@ def every_request_that_fails_is_a_finding_with_its_cause(root):
         # Any nameserver can give the list of topics.
         sources = [source, ("ns1", TOPIC_LIST)] if source[1] == TOPIC_LIST else [source]
         status, findings = proxies.doctor(dict.fromkeys(sources, fault))
-        worst_hidden = WARNING if source[1] in {ROUTE, TOPIC_LIST, DIFFERENCES} else CRITICAL
+        worst_hidden = WARNING if source[1] in {SETTINGS, ROUTE, TOPIC_LIST, DIFFERENCES} else CRITICAL
         # These read as a route without groups, or a topic without queues, and are reported as such.
         is_readable = name == "other JSON" and source[1] in {ROUTE, TOPIC_CONFIG}
         if status < worst_hidden or not (is_readable or any(finding["values"].get("cause") for finding in findings)):

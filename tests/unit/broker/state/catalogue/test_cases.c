@@ -129,6 +129,61 @@ START_TEST(a_new_group_inherits_what_all_agree_on_but_no_topic)
 }
 END_TEST
 
+static void put_setting(struct member *g, char *key, char *value)
+{
+    Ledgermq__Command__Setting *setting = MESSAGE(Setting, setting, .key = key, .value = value);
+    ck_assert(COMMIT(g, SETTINGS_PUT, SettingsPut, settings_put, .n_settings = 1, .settings = &setting));
+}
+
+static const char *setting_on(const struct member *g, const char *key)
+{
+    const struct override *o = state_override(g->state, str_of(key));
+    return o ? o->value : "";
+}
+
+START_TEST(a_new_group_inherits_the_retention_that_all_have_set)
+{
+    for (struct member *g = a; g <= b; g++) {
+        put_setting(g, "fileReservedTime", "2160");
+        put_setting(g, "archiveReservedTime", "9000");
+        put_setting(g, "readerExpiryMs", g == a ? "1000" : "2000");
+        put_setting(g, "logLevel", "debug");
+        put_setting(g, "cleanFileForciblyEnable", "false");
+        put_setting(g, "cleanFileForciblyEnable", "");
+    }
+    put_setting(groups + _i, "retainUnreadMessages", "true");
+    settle(pull);
+    found(c);
+    put_setting(c, "archiveReservedTime", "5");
+    start(c, _i); /* A group that has made its own first user is not new. */
+    settle(pull);
+    restart(c);
+    ck_assert_str_eq(setting_on(c, "fileReservedTime"), "2160");
+    ck_assert_str_eq(setting_on(c, "archiveReservedTime"), "5");
+    static const char *const not_inherited[] = {"readerExpiryMs", "logLevel", "cleanFileForciblyEnable",
+                                                "retainUnreadMessages"};
+    for (size_t i = 0; i < sizeof not_inherited / sizeof *not_inherited; i++)
+        ck_assert_str_eq(setting_on(c, not_inherited[i]), "");
+    /* It inherits once, so an operator can take a setting back. */
+    put_setting(c, "fileReservedTime", "");
+    ck_assert(put_quota(a, 5));
+    settle(pull);
+    ck_assert_str_eq(setting_on(c, "fileReservedTime"), "");
+}
+END_TEST
+
+START_TEST(a_group_with_data_keeps_its_own_retention)
+{
+    put_setting(a, "fileReservedTime", "1");
+    put_setting(b, "fileReservedTime", "1");
+    found(c);
+    put_topic(c, 4, "{}");
+    start(c, false);
+    settle(pull);
+    ck_assert_str_eq(setting_on(c, "fileReservedTime"), "");
+}
+END_TEST
+
 START_TEST(a_group_that_joins_during_a_change_gets_it_too)
 {
     ck_assert(set_password(b, "u", "new"));
@@ -425,6 +480,8 @@ int main(void)
     tcase_add_loop_test(tc, a_super_user_goes_together_with_the_arrival_of_a_successor, 0, 8);
     tcase_add_test(tc, a_user_is_disabled_where_its_role_is_missing);
     tcase_add_loop_test(tc, a_new_group_inherits_what_all_agree_on_but_no_topic, 0, 2);
+    tcase_add_loop_test(tc, a_new_group_inherits_the_retention_that_all_have_set, 0, 2);
+    tcase_add_test(tc, a_group_with_data_keeps_its_own_retention);
     tcase_add_test(tc, a_group_that_joins_during_a_change_gets_it_too);
     tcase_add_loop_test(tc, a_late_member_gets_no_access_that_each_group_has_revoked, 0, 2);
     tcase_add_test(tc, a_new_group_with_an_old_name_gets_no_revoked_access);
