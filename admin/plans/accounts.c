@@ -6,10 +6,10 @@
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
+#include "common/model/model.h"
 
 #define USER_PREFIX "User:"
 #define ROLE_PREFIX "Role:"
-#define NEW_USER    "{\"roles\":[],\"userStatus\":\"enable\",\"userType\":\"Normal\"}"
 
 static struct str name_of(const struct step *s)
 {
@@ -83,52 +83,94 @@ static int set_user_value(char **value, const struct json *user, struct err *err
     return value_take(value, &text) ? 0 : err_set(err, ERR_TOO_LARGE, "the settings of a user are too long");
 }
 
-static int check_choice(const struct json *settings, const char *key, const char *one, const char *other,
-                        struct err *err)
+static int write_setting(struct jw *w, const struct model_row *row, const struct json *given, struct err *err)
 {
-    struct str word = json_get_str(settings, key);
-    if (json_get(settings, key) && !str_is(word, one) && !str_is(word, other))
-        return err_set(err, ERR_INVALID, "%s: %s or %s is wanted", key, one, other);
-    return 0;
-}
-
-static int check_user(const struct json *settings, struct err *err)
-{
-    int rc = check_members(settings, "settings", "roles, userStatus, userType", err);
-    rc = rc != 0 ? rc : check_choice(settings, "userType", "Normal", "Super", err);
-    rc = rc != 0 ? rc : check_choice(settings, "userStatus", "enable", "disable", err);
-    rc = rc != 0 ? rc : check_list(settings, "roles", ACCOUNT_ROLES_MAX, err);
-    for (const struct json *role = json_first(settings, "roles"); role && rc == 0; role = role->next)
-        rc = check_name(json_str(role), "roles", err);
+    char spelt[MODEL_TEXT_SIZE];
+    jw_key(w, row->name);
+    if (row->type != MODEL_ROLE_NAMES) {
+        int rc = model_check(row, json_str(given), spelt, err);
+        jw_cstr(w, rc == 0 ? spelt : "");
+        return rc;
+    }
+    if (given->type != JSON_ARRAY || json_count(given) > row->max)
+        return err_set(err, ERR_INVALID, "%s: a list of up to %d items is wanted", row->name, (int)row->max);
+    int rc = 0;
+    for (const struct json *role = given->first; role && rc == 0; role = role->next)
+        rc = check_name(json_str(role), row->name, err);
+    jw_node(w, given);
     return rc;
 }
 
-static const struct user_setting {
-    const char *key, *field;
-} user_settings[] = {{"roles", FIELD_ROLES}, {"userStatus", FIELD_ENABLED}, {"userType", FIELD_SUPER}, {0}};
-
-int accounts_change_user(struct step *s, const struct json *settings, struct str password, struct err *err)
+/* Writes the members that the change sets, in their one spelling, and names their fields. A repeated createUser leaves
+ * the roles that it does not name. */
+static int write_settings(struct jw *w, struct step *s, const struct json *settings, bool creates,
+                          struct err *err)
 {
-    if (settings && check_user(settings, err) != 0)
-        return ERR_INVALID;
-    if ((password.len > 0 || !s->before) && !account_secret_ok(password))
+    int rc = settings ? check_members(settings, "settings", "roles, userStatus, userType", err) : 0;
+    for (const struct model_row *row = model_rows(MODEL_USER); row && rc == 0; row = model_next(row)) {
+        const struct json *given = json_get(settings, row->name);
+        char field[MODEL_TEXT_SIZE];
+        if (given) {
+            rc = write_setting(w, row, given, err);
+        } else if (creates && row->usual) {
+            jw_put_cstr(w, row->name, row->usual);
+        } else if (creates && row->id == ROW_ROLES && !s->is_before_unknown) {
+            jw_put_array(w, row->name);
+            jw_end_array(w);
+        } else {
+            continue;
+        }
+        share_names_add(&s->named, model_field(row, field), STR(""));
+    }
+    return rc;
+}
+
+static int change_user(struct step *s, const struct json *settings, struct str password, bool creates,
+                       struct err *err)
+{
+    if ((password.len > 0 || creates) && !account_secret_ok(password))
         return err_set(
             err, ERR_INVALID,
             "password: 1 to %u bytes are wanted, with no control character and no blank at the ends",
             ACCOUNT_SECRET_MAX);
-    struct json_doc *before = value_parse(s->before ? s->before : NEW_USER);
-    bool fits = value_set_merged(&s->after, json_root(before), settings);
-    json_free(before);
-    if (!s->before)
+    if (creates)
         share_names_add(&s->named, FIELD_DEFINITION, STR(""));
-    for (const struct user_setting *u = user_settings; u->key; u++)
-        if (!s->before || json_get(settings, u->key))
-            share_names_add(&s->named, u->field, STR(""));
     if (password.len > 0) {
         s->password = mem_copy(password.p, password.len);
         share_names_add(&s->named, FIELD_PASSWORD, STR(""));
     }
-    return fits ? 0 : err_set(err, ERR_TOO_LARGE, "the settings of %s are too long", s->subject);
+    struct bld text = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&text);
+    struct json_doc *before = value_parse(s->before), *changes = NULL;
+    jw_object(&w);
+    int rc = write_settings(&w, s, settings, creates, err);
+    if (rc == 0) {
+        jw_end_object(&w);
+        rc = json_parse(value_text(&text), SITE_NODES_MAX, &changes, err);
+    }
+    if (rc == 0 && !value_set_merged(&s->after, json_root(before), json_root(changes)))
+        rc = err_set(err, ERR_TOO_LARGE, "the settings of %s are too long", s->subject);
+    json_free(changes);
+    json_free(before);
+    bld_drop(&text);
+    return rc;
+}
+
+int accounts_change_user(struct step *s, const struct json *settings, struct str password, struct err *err)
+{
+    return change_user(s, settings, password, !s->before, err);
+}
+
+/* Deleting what is not there succeeds, and the broker remarks on that. */
+static int tell(struct plan *p, struct step *s, struct remoting_out *q, struct bld *body, struct err *err)
+{
+    struct answer answer;
+    int rc = plan_tell(p, s->broker, q, value_text(body), &answer, err);
+    if (rc == 0 && answer.remark.len > 0)
+        s->remark = mem_copy(answer.remark.p, answer.remark.len);
+    answer_release(&answer);
+    bld_drop(body);
+    return rc;
 }
 
 /* It reads from the list, because the answer about a single user has the password. */
@@ -154,11 +196,12 @@ static void write_user_body(struct bld *body, const struct step *s)
     struct jw w = jw_of(body);
     jw_object(&w);
     jw_put_str(&w, "username", name_of(s));
-    for (const struct user_setting *u = user_settings; u->key; u++) {
-        if (!share_names_has(&s->named, u->field))
+    for (const struct json *m = json_root(after)->first; m; m = m->next) {
+        char field[MODEL_TEXT_SIZE];
+        if (!share_names_has(&s->named, model_field(model_find(MODEL_USER, m->key), field)))
             continue;
-        jw_key(&w, u->key);
-        jw_node(&w, json_get(json_root(after), u->key));
+        jw_key_str(&w, m->key);
+        jw_node(&w, m);
     }
     if (s->password)
         jw_put_cstr(&w, "password", s->password);
@@ -169,16 +212,15 @@ static void write_user_body(struct bld *body, const struct step *s)
 static int write_user(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    int32_t code = !s->after ? AUTH_DELETE_USER : s->before ? AUTH_UPDATE_USER : AUTH_CREATE_USER;
+    bool creates = share_names_has(&s->named, FIELD_DEFINITION);
+    int32_t code = !s->after ? AUTH_DELETE_USER : creates ? AUTH_CREATE_USER : AUTH_UPDATE_USER;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, code, 0, false);
     remoting_put_str(&q, "username", name_of(s));
     struct bld body = bld_of(VALUE_MAX_BYTES);
     if (s->after)
         write_user_body(&body, s);
-    int rc = plan_tell(p, s->broker, &q, value_text(&body), NULL, err);
-    bld_drop(&body);
-    return rc;
+    return tell(p, s, &q, &body, err);
 }
 
 static bool is_super(const char *value)
@@ -252,7 +294,7 @@ static int set_rule_value(char **value, const struct json *entry, struct str pol
     return 0;
 }
 
-int accounts_name_rule(struct share_names *fields, struct str policy, struct str resource, struct err *err)
+static int name_rule(struct share_names *fields, struct str policy, struct str resource, struct err *err)
 {
     struct rule r;
     if (policy_parse(policy, &r.policy, err) != 0 || resource_parse(resource, &r.resource, err) != 0)
@@ -268,8 +310,7 @@ static int name_step(struct step *s, const struct json *rule, struct err *err)
 {
     if (check_members(rule, "rule", "actions, decision, policyType, resource, sourceIps", err) != 0)
         return ERR_INVALID;
-    return accounts_name_rule(&s->named, json_get_str(rule, "policyType"), json_get_str(rule, "resource"),
-                              err);
+    return name_rule(&s->named, json_get_str(rule, "policyType"), json_get_str(rule, "resource"), err);
 }
 
 int accounts_set_rule(struct step *s, const struct json *rule, struct err *err)
@@ -297,64 +338,73 @@ static const struct json *find_item(const struct json *list, const char *key, st
     return item;
 }
 
-static int read_rule(struct plan *p, struct step *s, uint32_t count, struct err *err)
+static int read_rules(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    (void)count;
-    struct rule_key key = key_of(s);
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, AUTH_LIST_ACL, 0, false);
-    remoting_put_str(&q, "subjectFilter", str_of(s->subject));
-    remoting_put_str(&q, "resourceFilter", key.resource);
+    remoting_put_str(&q, "subjectFilter", str_of(run->subject));
+    if (count == 1)
+        remoting_put_str(&q, "resourceFilter", key_of(run).resource);
     struct json_doc *doc;
-    int rc = ask_list(p, s->broker, &q, &doc, err);
-    const struct json *acl = find_item(doc ? json_root(doc) : NULL, "subject", str_of(s->subject));
-    const struct json *policy = find_item(json_get(acl, "policies"), "policyType", key.policy);
-    const struct json *entry = find_item(json_get(policy, "entries"), "resource", key.resource);
-    if (entry)
-        rc = set_rule_value(&s->now, entry, key.policy, err);
+    int rc = ask_list(p, run->broker, &q, &doc, err);
+    const struct json *acl = find_item(doc ? json_root(doc) : NULL, "subject", str_of(run->subject));
+    for (struct step *s = run; s < run + count && rc == 0; s++) {
+        struct rule_key key = key_of(s);
+        const struct json *policy = find_item(json_get(acl, "policies"), "policyType", key.policy);
+        const struct json *entry = find_item(json_get(policy, "entries"), "resource", key.resource);
+        if (entry)
+            rc = set_rule_value(&s->now, entry, key.policy, err);
+    }
     json_free(doc);
     return rc;
 }
 
-static void write_rule_body(struct bld *body, const struct step *s)
+static void write_rules_body(struct bld *body, const struct step *run, uint32_t count)
 {
     struct jw w = jw_of(body);
     jw_object(&w);
-    jw_put_cstr(&w, "subject", s->subject);
+    jw_put_cstr(&w, "subject", run->subject);
     jw_put_array(&w, "policies");
     jw_object(&w);
-    jw_put_str(&w, "policyType", key_of(s).policy);
+    jw_put_str(&w, "policyType", key_of(run).policy);
     jw_put_array(&w, "entries");
-    jw_raw(&w, str_of(s->after));
+    for (const struct step *s = run; s < run + count; s++)
+        if (s->result == STEP_PLANNED)
+            jw_raw(&w, str_of(s->after));
     jw_end_array(&w);
     jw_end_object(&w);
     jw_end_array(&w);
     jw_end_object(&w);
 }
 
-static int write_rule(struct plan *p, struct step *s, uint32_t count, struct err *err)
+/* One request sets many rules of one policy type, but deletes only one, or without a resource all. */
+static int write_rules(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    (void)count;
+    struct rule_key key = key_of(run);
+    for (const struct step *s = run; s < run + count && count > 1; s++)
+        if (!s->after || !str_eq(key_of(s).policy, key.policy))
+            return ERR_UNSUPPORTED;
+    int32_t code = json_get_bool(p->args, "updates", false) ? AUTH_UPDATE_ACL : AUTH_CREATE_ACL;
     struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, s->after ? AUTH_CREATE_ACL : AUTH_DELETE_ACL, 0, false);
-    remoting_put_str(&q, "subject", str_of(s->subject));
-    struct bld body = bld_of(VALUE_MAX_BYTES);
-    if (s->after) {
-        write_rule_body(&body, s);
-    } else {
-        remoting_put_str(&q, "policyType", key_of(s).policy);
-        remoting_put_str(&q, "resource", key_of(s).resource);
+    remoting_request(&q, REMOTING_JSON, run->after ? code : AUTH_DELETE_ACL, 0, false);
+    remoting_put_str(&q, "subject", str_of(run->subject));
+    struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
+    if (run->after) {
+        write_rules_body(&body, run, count);
+    } else if (key.resource.len > 0) {
+        remoting_put_str(&q, "policyType", key.policy);
+        remoting_put_str(&q, "resource", key.resource);
     }
-    int rc = plan_tell(p, s->broker, &q, value_text(&body), NULL, err);
-    bld_drop(&body);
-    return rc;
+    return tell(p, run, &q, &body, err);
 }
 
 const struct step_kind rule_kind = {.name = "rule",
                                     .of_subjects = true,
                                     .is_hidden = true,
-                                    .read = read_rule,
-                                    .write = write_rule,
+                                    .run_max = ACCOUNT_RULES_MAX,
+                                    .of_queues = true,
+                                    .read = read_rules,
+                                    .write = write_rules,
                                     .weigh = plan_spare_equal};
 
 /* ---- all of a broker group ---- */
@@ -378,7 +428,7 @@ static int gather_rules(struct plan *p, const char *broker, const struct json *a
         for (const struct json *entry = json_first(policy, "entries"); entry && rc == 0;
              entry = entry->next) {
             struct step *s = named_add_one(p, &rule_kind, broker, subject);
-            rc = accounts_name_rule(&s->named, type, json_get_str(entry, "resource"), err);
+            rc = name_rule(&s->named, type, json_get_str(entry, "resource"), err);
             rc = rc != 0 ? rc : set_rule_value(&s->before, entry, type, err);
         }
     }
@@ -405,11 +455,18 @@ int accounts_gather(struct plan *p, const char *broker, struct err *err)
 
 /* ---- previews ---- */
 
-static int add_steps(struct plan *p, const struct step_kind *kind, struct str subject, struct err *err)
+/* A direct plan reads nothing, so that no failed read holds up a revocation. The broker checks what exists. */
+static int add_steps(struct plan *p, const struct step_kind *kind, const char *prefix, struct str name,
+                     struct err *err)
 {
+    char subject[sizeof USER_PREFIX + ACCOUNT_NAME_MAX];
+    snprintf(subject, sizeof subject, "%s%.*s", prefix, (int)name.len, name.p);
     for (uint32_t i = 0; i < p->cluster->broker_count; i++)
         if (plan_selects_broker(p, &p->cluster->brokers[i]))
-            named_add_one(p, kind, p->cluster->brokers[i].name, subject);
+            named_add_one(p, kind, p->cluster->brokers[i].name, str_of(subject))->is_before_unknown =
+                p->context.target;
+    if (p->context.target)
+        return 0;
     p->members =
         members_load(p->context.site, p->cluster, json_get_str(p->args, "cluster"), MEMBERS_FOR_ACCOUNTS);
     if (members_first_absent(&p->members))
@@ -422,15 +479,14 @@ static int add_user(struct plan *p, const char *arguments, struct err *err)
     struct str name = json_get_str(p->args, "user");
     if (check_members(p->args, "args", arguments, err) != 0 || check_name(name, "user", err) != 0)
         return ERR_INVALID;
-    char subject[sizeof USER_PREFIX + ACCOUNT_NAME_MAX];
-    snprintf(subject, sizeof subject, USER_PREFIX "%.*s", (int)name.len, name.p);
-    int rc = add_steps(p, &user_kind, str_of(subject), err);
-    return rc != 0 ? rc : plan_read(p, 0, err);
+    int rc = add_steps(p, &user_kind, USER_PREFIX, name, err);
+    return rc != 0 || p->context.target ? rc : plan_read(p, 0, err);
 }
 
 static int keep_existing(struct plan *p, const char *what, struct err *err)
 {
-    plan_keep(p, step_has_before);
+    if (!p->context.target)
+        plan_keep(p, step_has_before);
     return p->count > 0 ? 0 : err_set(err, ERR_NOT_FOUND, "no broker has such a %s", what);
 }
 
@@ -440,14 +496,14 @@ static int keep_deletions(struct plan *p, const char *what, struct err *err)
     return members_first_absent(&p->members) ? 0 : keep_existing(p, what, err);
 }
 
-static int change_users(struct plan *p, struct err *err)
+static int change_users(struct plan *p, bool creates, struct err *err)
 {
     const struct json *settings = json_get(p->args, "settings"), *password = json_get(p->args, "password");
     if (password && json_str(password).len == 0)
         return err_set(err, ERR_INVALID, "password: a text that is not empty is wanted");
     int rc = 0;
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
-        rc = accounts_change_user(&p->steps[i], settings, json_str(password), err);
+        rc = change_user(&p->steps[i], settings, json_str(password), creates, err);
     return rc;
 }
 
@@ -457,14 +513,14 @@ int preview_create_user(struct plan *p, struct err *err)
     for (const struct step *s = p->steps; rc == 0 && s < p->steps + p->count; s++)
         if (s->before)
             rc = err_set(err, ERR_EXISTS, "%s exists already on %s", s->subject, s->broker);
-    return rc != 0 ? rc : change_users(p, err);
+    return rc != 0 ? rc : change_users(p, true, err);
 }
 
 int preview_change_user(struct plan *p, struct err *err)
 {
     int rc = add_user(p, "cluster, password, settings, user", err);
     rc = rc != 0 ? rc : keep_existing(p, "user", err);
-    return rc != 0 ? rc : change_users(p, err);
+    return rc != 0 ? rc : change_users(p, false, err);
 }
 
 int preview_delete_user(struct plan *p, struct err *err)
@@ -490,17 +546,22 @@ static int keep_groups_with_user(struct plan *p, struct err *err)
     return rc != 0 || p->count > 0 ? rc : err_set(err, ERR_NOT_FOUND, "no broker has such a user");
 }
 
+/* As at brokers, the word before the colon may have any case. */
+static int add_rule_steps(struct plan *p, struct err *err)
+{
+    struct str name = json_get_str(p->args, "subject");
+    int kind = model_word_index("User, Role", str_cut(&name, ':'), NULL);
+    if (kind < 0)
+        return err_set(err, ERR_INVALID, "subject must be User:NAME or Role:NAME");
+    int rc = check_name(name, "subject", err);
+    rc = rc != 0 ? rc : add_steps(p, &rule_kind, kind == 0 ? USER_PREFIX : ROLE_PREFIX, name, err);
+    return rc != 0 || kind != 0 || p->context.target ? rc : keep_groups_with_user(p, err);
+}
+
 static int add_rule(struct plan *p, struct err *err)
 {
-    struct str subject = json_get_str(p->args, "subject"), name = subject;
-    if (!str_starts(subject, USER_PREFIX) && !str_starts(subject, ROLE_PREFIX))
-        return err_set(err, ERR_INVALID, "subject: User:NAME or Role:NAME is wanted");
-    (void)str_cut(&name, ':');
     int rc = check_members(p->args, "args", "cluster, rule, subject", err);
-    rc = rc != 0 ? rc : check_name(name, "subject", err);
-    rc = rc != 0 ? rc : add_steps(p, &rule_kind, subject, err);
-    if (rc == 0 && str_starts(subject, USER_PREFIX))
-        rc = keep_groups_with_user(p, err);
+    rc = rc != 0 ? rc : add_rule_steps(p, err);
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         rc = name_step(&p->steps[i], json_get(p->args, "rule"), err);
     return rc != 0 ? rc : plan_read(p, 0, err);
@@ -518,4 +579,23 @@ int preview_delete_rule(struct plan *p, struct err *err)
 {
     int rc = add_rule(p, err);
     return rc != 0 ? rc : keep_deletions(p, "rule", err);
+}
+
+int preview_direct_rules(struct plan *p, struct err *err)
+{
+    ENSURE(p->context.target);
+    int rc = check_list(p->args, "rules", ACCOUNT_RULES_MAX, err);
+    for (const struct json *rule = json_first(p->args, "rules"); rule && rc == 0; rule = rule->next) {
+        rc = add_rule_steps(p, err);
+        if (rc != 0)
+            break;
+        struct step *s = &p->steps[p->count - 1];
+        if (json_get(rule, "decision"))
+            rc = accounts_set_rule(s, rule, err);
+        else if (json_get(rule, "resource"))
+            rc = name_step(s, rule, err);
+        else
+            share_names_add(&s->named, FIELD_RULE, STR(""));
+    }
+    return rc;
 }

@@ -14,20 +14,21 @@
 
 extern const struct step_kind user_kind, rule_kind;
 
-/* The arguments are user, password and settings. All five previews also take cluster, and refuse other arguments. */
+/* The arguments are user, password and settings. All five previews also take cluster, and refuse other arguments.
+ * Those for users also make direct plans (direct.h), which leave it to the broker to check what exists. */
 plan_preview preview_create_user, preview_change_user;
 plan_preview preview_delete_user; /* user */
 plan_preview preview_set_rule;    /* subject, rule */
 plan_preview preview_delete_rule; /* subject, and a rule of which only policyType and resource count */
+/* subject, rules [updates]. A rule without a decision is deleted, and {} deletes all. */
+plan_preview preview_direct_rules;
 
 /* Sets `after` to `before` with these settings, which may be NULL. An empty password leaves the present one. */
 int accounts_change_user(struct step *s, const struct json *settings, struct str password,
                          struct err *err) MUSTCHECK;
-/* Sets `after`. The step must be new, or one for the same policy type and resource. */
+/* Sets `after`. The step must be new, or one for the same policy type and resource. Its named.at[0] is then the
+ * catalogue's field, such as "rule:Custom:Topic:orders". */
 int accounts_set_rule(struct step *s, const struct json *rule, struct err *err) MUSTCHECK;
-/* Adds the catalogue's field for a rule, such as "rule:Custom:Topic:orders". A rule's step has it in named.at[0]. */
-int accounts_name_rule(struct share_names *fields, struct str policy, struct str resource,
-                       struct err *err) MUSTCHECK;
 /* Adds a step with its `before` for each user and each rule of a running broker group. */
 int accounts_gather(struct plan *p, const char *broker, struct err *err) MUSTCHECK;
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "common/base/clock.h"
-#include "common/base/cut.h"
+#include "common/model/model.h"
 
 #define HAND_OVER_WAIT_MS 10000u
 #define HAND_OVER_POLL_MS 50u
@@ -13,7 +13,8 @@
 static int add_step(struct plan *p, const struct step_kind *kind, struct err *err)
 {
     char broker[ROUTE_NAME_MAX];
-    if (!str_copy(json_get_str(p->args, "broker"), broker, sizeof broker) || !broker[0])
+    struct str name = p->context.target ? str_of(p->cluster->brokers->name) : json_get_str(p->args, "broker");
+    if (!str_copy(name, broker, sizeof broker) || !broker[0])
         return err_set(err, ERR_INVALID, "broker: the name of a broker group is wanted");
     plan_add(p, kind, broker, STR(""), STR(""));
     return plan_read(p, 0, err);
@@ -42,20 +43,29 @@ static int read_leader(struct plan *p, struct step *s, uint32_t count, struct er
     return rc;
 }
 
+static bool has_handed_over(const struct step *s)
+{
+    return s->now && (s->after ? value_equal(s->now, s->after) : !value_equal(s->now, s->before));
+}
+
+/* Without `after`, the leader chooses its successor. */
 static int write_leader(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
-    unsigned number;
-    if (!s->after || sscanf(s->after, "\"n%6u\"", &number) != 1)
+    int number = -1;
+    if (s->after ? sscanf(s->after, "\"n%10d\"", &number) != 1 || number < 0 : !p->context.target)
         return err_set(err, ERR_INVALID, "the new leader must be one of n0, n1, ...");
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, RAFT_TRANSFER, 0, false);
     remoting_put_i64(&q, "to", number);
-    int rc = plan_tell(p, s->broker, &q, STR(""), NULL, err);
-    for (uint64_t end_ms = clock_mono_ms() + HAND_OVER_WAIT_MS; rc == 0 && !value_equal(s->now, s->after);) {
+    int rc =
+        s->after && value_equal(s->before, s->after) ? 0 : plan_tell(p, s->broker, &q, STR(""), NULL, err);
+    uint64_t end_ms = clock_mono_ms() + HAND_OVER_WAIT_MS;
+    while (rc == 0 && json_get_bool(p->args, "waits", true) && (rc = read_leader(p, s, count, err)) == 0 &&
+           !has_handed_over(s)) {
         if (clock_mono_ms() >= end_ms)
-            return err_set(err, ERR_TIMEOUT, "n%u does not lead after %u ms", number, HAND_OVER_WAIT_MS);
+            return err_set(err, ERR_TIMEOUT, "%s still leads after %u ms", s->now ? s->now : "nobody",
+                           HAND_OVER_WAIT_MS);
         loop_turn(asker_loop(p->context.site.asker), HAND_OVER_POLL_MS);
-        rc = read_leader(p, s, count, err);
     }
     return rc;
 }
@@ -101,6 +111,10 @@ int preview_hand_over(struct plan *p, struct err *err)
 {
     struct json_doc *status;
     int rc = add_step(p, &leader_kind, err);
+    if (rc == 0 && p->context.target) { /* The leader checks the wish. */
+        value_set_text(&p->steps->after, json_get_str(p->args, "to"));
+        return 0;
+    }
     rc = rc != 0 ? rc : ask_status(p, p->steps->broker, &status, err);
     if (rc != 0)
         return rc;
@@ -113,7 +127,7 @@ int preview_hand_over(struct plan *p, struct err *err)
                     : err_set(err, ERR_INVALID, "%s has no such follower that votes and answers", s->broker);
 }
 
-/* ---- permission to write ---- */
+/* ---- settings ---- */
 
 int brokers_ask_setting(struct plan *p, const char *broker, const char *name, char value[BROKER_SETTING_SIZE],
                         struct err *err)
@@ -121,38 +135,77 @@ int brokers_ask_setting(struct plan *p, const char *broker, const char *name, ch
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
     struct answer answer;
+    struct json_doc *doc = NULL;
     int rc = plan_ask(p, broker, &q, STR(""), &answer, err);
-    value[0] = '\0';
-    for (struct str lines = answer_body(&answer); lines.len > 0;) {
-        struct str line = str_cut(&lines, '\n');
-        if (str_is(str_cut(&line, '='), name))
-            str_copy(str_trim(line), value, BROKER_SETTING_SIZE);
-    }
-    answer_release(&answer);
+    rc = rc != 0 ? rc : site_parse_settings(&answer, &doc, err);
+    str_copy(json_get_str(doc ? json_root(doc) : NULL, name), value, BROKER_SETTING_SIZE);
+    json_free(doc);
     return rc;
 }
 
-static int read_permission(struct plan *p, struct step *s, uint32_t count, struct err *err)
+static void write_escaped(struct bld *to, struct str text, const char *special)
+{
+    for (size_t i = 0; i < text.len; i++)
+        bld_fmt(to, strchr(special, text.p[i]) ? "\\u%04x" : "%c", text.p[i]);
+}
+
+void brokers_write_setting(struct bld *to, struct str name, struct str value)
+{
+    write_escaped(to, name, "\\\r\n\t\f =:#!");
+    bld_str(to, STR("="));
+    write_escaped(to, value, "\\\r\n");
+}
+
+static const char *setting_of(const struct step *s)
+{
+    return s->kind == &permission_kind ? "brokerPermission" : s->subject;
+}
+
+static int read_setting(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
     char value[BROKER_SETTING_SIZE];
-    int rc = brokers_ask_setting(p, s->broker, "brokerPermission", value, err);
+    int rc = brokers_ask_setting(p, s->broker, setting_of(s), value, err);
+    if (s->kind != &permission_kind) {
+        value_set_text(&s->now, str_of(value));
+        return rc;
+    }
     value_set_number(&s->now, value_number(value));
     return rc != 0 || s->now ? rc : err_set(err, ERR_UNSUPPORTED, "%s has no brokerPermission", s->broker);
 }
 
-static int write_permission(struct plan *p, struct step *s, uint32_t count, struct err *err)
+static int write_setting(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    char line[64];
-    snprintf(line, sizeof line, "brokerPermission=%lld\n", (long long)value_number(s->after));
+    struct json_doc *after = value_parse(s->after);
+    struct bld line = bld_of(PLAN_TEXT_MAX_BYTES);
+    brokers_write_setting(&line, str_of(setting_of(s)), json_str(json_root(after)));
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, UPDATE_BROKER_CONFIG, 0, false);
-    return plan_tell(p, s->broker, &q, str_of(line), NULL, err);
+    int rc = plan_tell(p, s->broker, &q, value_text(&line), NULL, err);
+    bld_drop(&line);
+    json_free(after);
+    return rc;
 }
 
+const struct step_kind setting_kind = {
+    .name = "setting", .of_subjects = true, .read = read_setting, .write = write_setting};
 const struct step_kind permission_kind = {
-    .name = "permission", .read = read_permission, .write = write_permission, .weigh = plan_spare_equal};
+    .name = "permission", .read = read_setting, .write = write_setting, .weigh = plan_spare_equal};
+
+/* Only retention is read first, because only its changes have effects. */
+int preview_direct_setting(struct plan *p, struct err *err)
+{
+    struct str name = json_get_str(p->args, "name");
+    struct step *s = plan_add(p, &setting_kind, p->cluster->brokers->name, STR(""), STR(""));
+    step_set_subject(s, name);
+    if (!value_set_text(&s->after, json_get_str(p->args, "value")))
+        return err_set(err, ERR_INVALID, "the value has more than %u bytes", VALUE_MAX_BYTES);
+    s->is_before_unknown = !model_find(MODEL_RETENTION, name);
+    return s->is_before_unknown ? 0 : plan_read(p, 0, err);
+}
+
+/* ---- permission to write ---- */
 
 static bool another_takes_sends(struct plan *p, const char *broker)
 {

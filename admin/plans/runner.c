@@ -99,8 +99,9 @@ static int plan_absent(struct runner *r, struct err *err)
 
 static int plan_targets(struct runner *r, struct err *err)
 {
-    r->members = members_load(r->context.site, r->targets, STR(""),
-                              r->is_of_accounts ? MEMBERS_FOR_ACCOUNTS : MEMBERS_FOR_SETTINGS);
+    if (!r->is_local)
+        r->members = members_load(r->context.site, r->targets, STR(""),
+                                  r->is_of_accounts ? MEMBERS_FOR_ACCOUNTS : MEMBERS_FOR_SETTINGS);
     r->part_count = r->targets->broker_count + r->members.count;
     r->parts = mem_new(r->part_count, sizeof *r->parts);
     int rc = each_target(r, plan_target, err);

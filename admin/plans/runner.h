@@ -30,6 +30,7 @@ struct runner {
     struct str args;
     const struct route *targets; /* or NULL */
     bool is_of_accounts; /* With targets: it changes users or roles, which not every catalogue carries. */
+    bool is_local;       /* With targets: no catalogue carries it. */
     bool needs_all;      /* With targets: if the plan of one group fails, no other is changed. */
     struct credentials
         *caller; /* If a step sets this key's password, the share is signed with that. Or NULL. */

@@ -15,6 +15,7 @@
 #define ACCOUNT_NAME_MAX   128u /* bytes */
 #define ACCOUNT_SECRET_MAX 256u
 #define ACCOUNT_ROLES_MAX  16u
+#define ACCOUNT_RULES_MAX  1000u /* of one user or role */
 
 #define RESOURCE_NAME_MAX  255u /* bytes */
 #define RESOURCE_TEXT_SIZE (sizeof "Namespace:*" + RESOURCE_NAME_MAX)

@@ -13,9 +13,8 @@
 
 #include "common/auth/rules.h"
 
-#define ACCOUNT_RULES_MAX 1000u  /* of one user or role */
-#define ACCOUNTS_MAX      10000u /* users and roles together */
-#define RULES_MAX         50000u /* of all of them, 840 bytes each */
+#define ACCOUNTS_MAX 10000u /* users and roles together */
+#define RULES_MAX    50000u /* of all of them, 840 bytes each */
 
 #define SUBJECT_USER "User:"
 #define SUBJECT_ROLE "Role:"

@@ -123,6 +123,7 @@ void planning_open(struct admin *a, struct planning *c)
     c->runner.context.steps_max = PLANNING_STEPS_MAX;
     c->runner.args = admin_out_text(&c->args);
     c->runner.is_of_accounts = a->verb->flags & VERB_SHARES_ACCOUNTS;
+    c->runner.is_local = !(a->verb->flags & (VERB_SHARES | VERB_SHARES_ACCOUNTS));
     c->runner.caller = a->dry_run ? NULL : credentials_of(asker_loop(a->asker));
     c->runner.hooks = &hooks;
 }
@@ -159,7 +160,7 @@ int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
 int planning_run_direct(struct admin *a, struct planning *c, struct err *err)
 {
     planning_open(a, c);
-    int rc = admin_targets(a, &c->targets, err);
+    int rc = c->targets ? 0 : admin_targets(a, &c->targets, err);
     c->runner.targets = c->targets;
     rc = rc != 0 ? rc : runner_run(&c->runner, err);
     if (c->runner.has_begun)

@@ -19,7 +19,7 @@ struct planning {
     void (*report)(struct admin *a, const struct plan *p, const char *address); /* or this prints that line */
 
     struct admin *admin;
-    struct route *targets;
+    struct route *targets; /* The caller may set these, from malloc, instead of -b or -c. */
 };
 
 /* Begins the object of a plan's arguments. */

@@ -1,6 +1,7 @@
 /* accounts.c - see accounts.h. */
 #include "tools/mqadmin/cluster/accounts.h"
 
+#include "admin/plans/accounts.h"
 #include "common/json/json_put.h"
 
 #define TEXT_MAX 4096u /* bytes of a list in a column */
@@ -30,22 +31,25 @@ const struct json *accounts_first(const struct json *list)
     return list ? list->first : NULL;
 }
 
-int accounts_tell(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
+/* There is a line for each request. */
+static void report_change(struct admin *a, const struct plan *p, const char *address)
 {
-    const struct errand *e = arg;
-    const char *address = b->replicas[0].address;
-    struct answer r;
-    const char *answering = address;
-    int rc = site_reach_group(admin_site(a), b, e->q, e->body, &r, &answering, err);
-    if (rc != 0)
-        return err->code = rc == ERR_TIMEOUT || rc == ERR_CLOSED ? rc : ERR_IO;
-    if (r.code != RC_SUCCESS)
-        rc = err_set(err, r.code == RC_SERVICE_NOT_AVAILABLE ? ERR_NOT_LEADER : ERR_IO,
-                     "%s answered %d: %.*s", answering, r.code, (int)r.remark.len, r.remark.p);
-    else
-        report_done(a, address, "%s to %s success%s%.*s.", e->before, address, r.remark.len ? ", but " : "",
-                    (int)r.remark.len, r.remark.len ? r.remark.p : "");
-    answer_release(&r);
+    const char *object = p->steps->kind == &user_kind ? "user" : "acl";
+    bool creates = p->steps->kind == &user_kind ? share_names_has(&p->steps->named, FIELD_DEFINITION)
+                                                : !json_get_bool(p->args, "updates", false);
+    for (const struct step *s = p->steps; s < p->steps + (p->steps->after ? 1 : p->count); s++)
+        report_done(a, address, "%s %s to %s success%s%s.",
+                    !s->after ? "delete"
+                    : creates ? "create"
+                              : "update",
+                    object, address, s->remark ? ", but " : "", s->remark ? s->remark : "");
+}
+
+int accounts_run(struct admin *a, struct planning *change, struct err *err)
+{
+    change->report = report_change;
+    int rc = planning_run_direct(a, change, err);
+    planning_release(change);
     return rc;
 }
 
@@ -56,12 +60,6 @@ int accounts_refuse_empty(const struct admin *a, char letter, struct err *err)
     if (list && !admin_next_item(&list, ", ", &item))
         return err_set(err, ERR_INVALID, "-%c is empty", letter);
     return 0;
-}
-
-void accounts_put_option(struct jw *w, const char *key, const char *value)
-{
-    if (value)
-        jw_put_cstr(w, key, value);
 }
 
 void accounts_put_list_option(struct jw *w, const char *key, const char *list)

@@ -8,7 +8,7 @@
 #define TOOLS_MQADMIN_ACCOUNTS_H
 
 #include "tools/mqadmin/cli/each.h"
-#include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cli/planning.h"
 
 #define ACCOUNTS_CHANGES (VERB_CHANGES | VERB_OF_CLUSTER | VERB_SHARES_ACCOUNTS)
 #define ACCOUNTS_READS   (VERB_READS | VERB_OF_CLUSTER)
@@ -22,15 +22,13 @@ int accounts_load(struct admin *a, const struct route_broker *b, struct remoting
 /* The same for a user. It is an error that there is none, or that a password that is wanted does not come. */
 int accounts_load_user(struct admin *a, const struct route_broker *b, struct str name, bool with_password,
                        struct json_doc **doc, struct err *err) MUSTCHECK;
-/* As each_tell, but the line also has the broker's remark, such as "there was no such user". Only a group that
- * does not answer, or has no leader, gives another error than ERR_IO. */
-each_group_fn accounts_tell;
+/* Runs and releases a change of users or rules. Its lines have the broker's remark, such as "there was no such user". */
+int accounts_run(struct admin *a, struct planning *change, struct err *err) MUSTCHECK;
 
 /* ERR_INVALID when the option is given, but as an empty list. An unset variable in a script must not widen a rule to
  * all addresses, or delete all rules. */
 int accounts_refuse_empty(const struct admin *a, char letter, struct err *err) MUSTCHECK;
-/* A member for the value of an option, a text or a list with commas; nothing for NULL. */
-void accounts_put_option(struct jw *w, const char *key, const char *value);
+/* A member for the value of an option that is a list with commas; nothing for NULL. */
 void accounts_put_list_option(struct jw *w, const char *key, const char *list);
 
 const struct json *accounts_first(const struct json *list); /* NULL for NULL */

@@ -1,78 +1,47 @@
 /* acl.c - give rules to users and roles, delete and show them (docs/security/acl.md). */
 #include "tools/mqadmin/cluster/acl.h"
 
+#include "admin/plans/accounts.h"
 #include "common/json/json_put.h"
-#include "tools/mqadmin/cli/accounts_change.h"
 #include "tools/mqadmin/cluster/accounts.h"
 
 /* ---- changing rules ---- */
 
-static int change_rules(struct admin *a, each_group_fn *tell, void *arg, struct err *err)
+/* Without -r there is one empty rule, which stands for all. deleteAcl has no options for a rule's contents. */
+static int change_rules(struct admin *a, bool updates, struct err *err)
 {
-    struct accounts_change change = {.tell = tell, .arg = arg, .object = accounts_named_rules(a)};
-    return accounts_change_run(a, &change, err);
-}
-
-static int put_rules(struct admin *a, int32_t code, const char *done, struct err *err)
-{
-    if (accounts_refuse_empty(a, 'i', err) != 0)
+    if (accounts_refuse_empty(a, 'r', err) != 0 || accounts_refuse_empty(a, 'i', err) != 0)
         return err->code;
-    struct admin_out body;
-    struct jw *w = &body.w;
-    admin_out_begin(&body);
-    jw_object(w);
-    accounts_put_option(w, "subject", admin_value(a, 's'));
-    jw_put_array(w, "policies");
-    jw_object(w);
-    accounts_put_option(w, "policyType", admin_value(a, 'p'));
-    jw_put_array(w, "entries");
-    const char *resources = admin_value(a, 'r');
+    struct planning c = {.runner.preview = preview_direct_rules};
+    struct jw *w = &c.args.w;
+    planning_begin(&c.args);
+    planning_put(a, &c.args, "subject", 's');
+    jw_put_bool(w, "updates", updates);
+    jw_put_array(w, "rules");
+    const char *resources = admin_has(a, 'r') ? admin_value(a, 'r') : "";
     for (struct str resource; admin_next_item(&resources, ", ", &resource);) {
         jw_object(w);
         jw_put_str(w, "resource", resource);
+        planning_put(a, &c.args, "policyType", 'p');
+        planning_put(a, &c.args, "decision", 'd');
         accounts_put_list_option(w, "actions", admin_value(a, 'a'));
         accounts_put_list_option(w, "sourceIps", admin_value(a, 'i'));
-        accounts_put_option(w, "decision", admin_value(a, 'd'));
         jw_end_object(w);
     }
+    if (!admin_has(a, 'r'))
+        jw_raw(w, STR("{}"));
     jw_end_array(w);
-    jw_end_object(w);
-    jw_end_array(w);
-    jw_end_object(w);
-    struct remoting_out q;
-    accounts_request(&q, code, "subject", str_of(admin_value(a, 's')));
-    int rc = change_rules(a, accounts_tell, &(struct errand){&q, admin_out_text(&body), done, ""}, err);
-    bld_drop(&body.text);
-    return rc;
+    return accounts_run(a, &c, err);
 }
 
 static int create_acl(struct admin *a, struct err *err)
 {
-    return put_rules(a, AUTH_CREATE_ACL, "create acl", err);
+    return change_rules(a, false, err);
 }
 
 static int update_acl(struct admin *a, struct err *err)
 {
-    return put_rules(a, AUTH_UPDATE_ACL, "update acl", err);
-}
-
-/* A request names one resource, or none for all. */
-static int delete_rules(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
-{
-    (void)arg;
-    const char *resources = admin_has(a, 'r') ? admin_value(a, 'r') : "";
-    struct str resource;
-    admin_next_item(&resources, ", ", &resource);
-    int rc;
-    do {
-        struct remoting_out q;
-        accounts_request(&q, AUTH_DELETE_ACL, "resource", resource);
-        remoting_put_str(&q, "subject", str_of(admin_value(a, 's')));
-        if (admin_has(a, 'p'))
-            remoting_put_str(&q, "policyType", str_of(admin_value(a, 'p')));
-        rc = accounts_tell(a, b, &(struct errand){.q = &q, .before = "delete acl"}, err);
-    } while (rc == 0 && admin_next_item(&resources, ", ", &resource));
-    return rc;
+    return change_rules(a, true, err);
 }
 
 static int delete_acl(struct admin *a, struct err *err)
@@ -80,8 +49,7 @@ static int delete_acl(struct admin *a, struct err *err)
     if (admin_has(a, 'p') && !admin_has(a, 'r'))
         return err_set(err, ERR_INVALID,
                        "-p needs -r: without it the rules of both policy types are deleted");
-    int rc = accounts_refuse_empty(a, 'r', err);
-    return rc != 0 ? rc : change_rules(a, delete_rules, NULL, err);
+    return change_rules(a, false, err);
 }
 
 #define SUBJECT_OPTIONS                                                       \

@@ -2,16 +2,15 @@
 #include "tools/mqadmin/cluster/raft.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
-#include "common/base/clock.h"
+#include "admin/plans/brokers.h"
 #include "common/base/escape.h"
+#include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "tools/mqadmin/cli/ask.h"
-#include "tools/mqadmin/cli/report.h"
-
-#define TRANSFER_WAIT_MS 10000u
-#define TRANSFER_POLL_MS 50u
+#include "tools/mqadmin/cli/planning.h"
 
 static const char *entry(const struct json *table, const char *key, char text[64])
 {
@@ -274,61 +273,39 @@ int admin_find_replicas(struct admin *a, struct addresses *out, struct err *err)
     return err_set(err, ERR_INVALID, "which group? Give -b with an address or -g with a broker name");
 }
 
-/* Who leads, according to the first replica that answers: "n1", or "" when nobody does. */
-static int leader_now(struct admin *a, const struct addresses *replicas, char leader[64], struct err *err)
+static void report_leader(struct admin *a, const struct plan *p, const char *address)
 {
-    int rc = ERR_NOT_FOUND;
-    for (uint32_t i = 0; i < replicas->count && rc != 0; i++) {
-        struct json_doc *doc;
-        rc = admin_raft_status(a, replicas->at[i], &doc, err);
-        if (rc != 0)
-            continue;
-        entry(json_root(doc), "leader", leader);
-        json_free(doc);
-    }
-    return rc;
-}
-
-static int wait_for_change(struct admin *a, const struct addresses *replicas, const char *before,
-                           const char *wanted, char now[64], struct err *err)
-{
-    uint64_t end_ms = clock_mono_ms() + TRANSFER_WAIT_MS;
-    int rc;
-    do {
-        rc = leader_now(a, replicas, now, err);
-        if (rc != 0)
-            return rc;
-        if (now[0] != '\0' && (wanted ? strcmp(now, wanted) == 0 : strcmp(now, before) != 0))
-            return 0;
-        loop_turn(asker_loop(a->asker), TRANSFER_POLL_MS);
-    } while (clock_mono_ms() < end_ms);
-    return err_set(err, ERR_TIMEOUT, "%s still leads after %u ms", now, TRANSFER_WAIT_MS);
+    (void)address;
+    if (a->dry_run)
+        return;
+    struct json_doc *before = value_parse(p->steps->before), *now = value_parse(p->steps->now);
+    struct str was = p->steps->before ? json_root(before)->text : STR(""), is = json_str(json_root(now));
+    report_note(a, "leader was %.*s, is %.*s\n", (int)was.len, was.p, (int)is.len, is.p);
+    report_field(a, NULL, "before");
+    report_str(a, was);
+    report_field(a, NULL, "leader");
+    report_str(a, is);
+    json_free(before);
+    json_free(now);
 }
 
 /* `to` is the number in a replica's id; -1: whoever is furthest. */
 static int hand_over(struct admin *a, const struct addresses *replicas, int64_t to, struct err *err)
 {
-    char before[64], wanted[64], now[64];
-    int rc = leader_now(a, replicas, before, err);
-    if (rc != 0)
-        return rc;
-    snprintf(wanted, sizeof wanted, "n%lld", (long long)to);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_TRANSFER, 0, false);
-    remoting_put_i64(&q, "to", to);
-    if (strcmp(before, wanted) != 0)
-        rc = admin_tell(a, replicas->at[0], &q, STR(""), err);
-    if (rc != 0 || a->dry_run)
-        return rc;
-    rc = wait_for_change(a, replicas, before, to < 0 ? NULL : wanted, now, err);
-    if (rc != 0)
-        return rc;
-    report_note(a, "leader was %s, is %s\n", before, now);
-    report_field(a, NULL, "before");
-    report_text(a, before);
-    report_field(a, NULL, "leader");
-    report_text(a, now);
-    return 0;
+    struct planning c = {.runner.preview = preview_hand_over, .report = report_leader};
+    c.targets = mem_new(1, sizeof *c.targets + sizeof c.targets->brokers[0]);
+    struct route_broker *group = &c.targets->brokers[c.targets->broker_count++];
+    for (; group->replica_count < MIN(replicas->count, ROUTE_REPLICAS_MAX); group->replica_count++)
+        strcpy(group->replicas[group->replica_count].address, replicas->at[group->replica_count]);
+    char id[I64_TEXT_MAX + 2];
+    snprintf(id, sizeof id, "n%lld", (long long)to);
+    planning_begin(&c.args);
+    if (to >= 0)
+        jw_put_cstr(&c.args.w, "to", id);
+    jw_put_bool(&c.args.w, "waits", !a->dry_run);
+    int rc = planning_run_direct(a, &c, err);
+    planning_release(&c);
+    return rc;
 }
 
 static int transfer_leader(struct admin *a, struct err *err)

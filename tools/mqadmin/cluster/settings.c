@@ -1,24 +1,17 @@
 /* settings.c - show, change and export the settings of brokers and nameservers. They travel as Java properties. */
 #include <stdlib.h>
 
-#include "common/config/conf.h"
+#include "admin/plans/brokers.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/files.h"
+#include "tools/mqadmin/cli/planning.h"
 
 #define KEY_WIDTH 50
 #define SETTING_OPTIONS \
     {'k', "key", OPT_REQUIRED, "name of the setting"}, {'v', "value", OPT_REQUIRED, "its new value"}
 
 /* ---- showing ---- */
-
-static int put_setting(void *w, uint32_t line, struct str key, struct str value)
-{
-    (void)line;
-    jw_key_str(w, key);
-    jw_str(w, value);
-    return 0;
-}
 
 /* As one object of texts. */
 static int load_settings(struct admin *a, const char *address, int32_t code, struct json_doc **out,
@@ -28,17 +21,7 @@ static int load_settings(struct admin *a, const char *address, int32_t code, str
     remoting_request(&q, REMOTING_JSON, code, 0, false);
     struct answer r;
     int rc = ask_ok(a->asker, address, &q, NULL, 0, &r, err);
-    if (rc != 0)
-        return rc;
-    struct admin_out o;
-    admin_out_begin(&o);
-    jw_object(&o.w);
-    conf_each_property(answer_body(&r), put_setting, &o.w);
-    jw_end_object(&o.w);
-    rc = json_parse(admin_out_text(&o), SITE_NODES_MAX, out, err);
-    bld_drop(&o.text);
-    answer_release(&r);
-    return rc;
+    return rc != 0 ? rc : site_parse_settings(&r, out, err);
 }
 
 static int show_settings(struct admin *a, const char *role, const char *address, int32_t code,
@@ -97,30 +80,15 @@ static const struct admin_verb get_namesrv_config_verb = {"getNamesrvConfig",
 
 /* ---- changing ---- */
 
-/* Escaped, so that a line break in a value does not begin a second setting. */
-static void write_escaped(struct bld *to, const char *text, const char *special)
-{
-    for (; *text; text++)
-        bld_fmt(to, strchr(special, *text) ? "\\u%04x" : "%c", *text);
-}
-
-static struct str write_setting(const struct admin *a, struct admin_out *o)
-{
-    admin_out_begin(o);
-    write_escaped(&o->text, admin_value(a, 'k'), "\\\r\n\t\f =:#!");
-    bld_str(&o->text, STR("="));
-    write_escaped(&o->text, admin_value(a, 'v'), "\\\r\n");
-    return admin_out_text(o);
-}
-
 static int update_broker_config(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_BROKER_CONFIG, 0, false);
-    struct admin_out body;
-    struct errand errand = {&q, write_setting(a, &body), "update broker config success, ", ""};
-    int rc = each_target(a, each_tell, &errand, err);
-    bld_drop(&body.text);
+    struct planning c = {
+        .runner.preview = preview_direct_setting, .before = "update broker config success, ", .after = ""};
+    planning_begin(&c.args);
+    planning_put(a, &c.args, "name", 'k');
+    planning_put(a, &c.args, "value", 'v');
+    int rc = planning_run_direct(a, &c, err);
+    planning_release(&c);
     return rc;
 }
 
@@ -138,7 +106,9 @@ static int update_namesrv_config(struct admin *a, struct err *err)
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, UPDATE_NAMESRV_CONFIG, 0, false);
     struct admin_out body;
-    int rc = admin_tell_namesrvs(a, &q, write_setting(a, &body), err);
+    admin_out_begin(&body);
+    brokers_write_setting(&body.text, str_of(admin_value(a, 'k')), str_of(admin_value(a, 'v')));
+    int rc = admin_tell_namesrvs(a, &q, admin_out_text(&body), err);
     bld_drop(&body.text);
     if (rc != 0)
         return rc;

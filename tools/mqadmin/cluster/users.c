@@ -4,10 +4,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "admin/plans/accounts.h"
 #include "common/auth/key_make.h"
+#include "common/json/json_put.h"
+#include "common/model/model.h"
 #include "common/text/secret.h"
 #include "common/text/user_file.h"
-#include "tools/mqadmin/cli/accounts_change.h"
 #include "tools/mqadmin/cluster/accounts.h"
 
 /* ---- a user's password ---- */
@@ -59,50 +61,37 @@ static int find_password(struct admin *a, struct access_key *key, struct err *er
 
 /* ---- changing users ---- */
 
-static int tell_and_share(struct admin *a, struct errand *errand, const struct access_key *key,
-                          struct err *err)
+/* As at brokers, an empty type or status is none. */
+static bool put_word(const struct admin *a, struct admin_out *args, enum model_id row, char letter)
 {
-    bool creates = errand->q->code == AUTH_CREATE_USER;
-    const char *fields[] = {creates ? FIELD_DEFINITION : NULL, key->secret[0] ? FIELD_PASSWORD : NULL,
-                            creates || str_of(admin_value(a, 't')).len > 0 ? FIELD_SUPER : NULL,
-                            creates || str_of(admin_value(a, 's')).len > 0 ? FIELD_ENABLED : NULL,
-                            admin_has(a, 'r') ? FIELD_ROLES : NULL};
-    struct accounts_change change = {.tell = accounts_tell,
-                                     .arg = errand,
-                                     .object = {.prefix = "User:", .name = key->name},
-                                     .new_key = key->secret[0] ? key : NULL};
-    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
-        if (fields[i])
-            share_names_add(&change.object.fields, fields[i], STR(""));
-    /* A share without fields would delete the user. */
-    if (change.object.fields.count == 0)
-        return err_set(err, ERR_INVALID, "-t or -s is empty");
-    return accounts_change_run(a, &change, err);
+    bool is_given = str_of(admin_value(a, letter)).len > 0;
+    if (is_given)
+        planning_put(a, args, model_name(row), letter);
+    return is_given;
 }
 
-static int put_user(struct admin *a, int32_t code, const char *done, struct err *err)
+static int put_user(struct admin *a, plan_preview *preview, struct err *err)
 {
     struct route *groups = NULL;
     struct access_key key = {0};
     int rc = admin_targets(a, &groups, err); /* A wrong target must not leave a key file behind. */
     rc = rc != 0 ? rc : find_password(a, &key, err);
-    struct admin_out body;
-    admin_out_begin(&body);
-    jw_object(&body.w);
-    accounts_put_option(&body.w, "username", key.name);
-    accounts_put_option(&body.w, "password", key.secret[0] ? key.secret : NULL);
-    accounts_put_option(&body.w, "userType", admin_value(a, 't'));
-    accounts_put_option(&body.w, "userStatus", admin_value(a, 's'));
-    accounts_put_list_option(&body.w, "roles", admin_value(a, 'r'));
-    jw_end_object(&body.w);
-    struct remoting_out q;
-    struct errand errand = {accounts_request(&q, code, "username", str_of(key.name)), admin_out_text(&body),
-                            done, ""};
-    rc = rc != 0 ? rc : tell_and_share(a, &errand, &key, err);
-    bld_drop(&body.text);
-    explicit_bzero(&key, sizeof key);
     free(groups);
-    return rc;
+    struct planning c = {.runner.preview = preview};
+    planning_begin(&c.args);
+    planning_put(a, &c.args, "user", 'u');
+    if (key.secret[0])
+        jw_put_cstr(&c.args.w, "password", key.secret);
+    jw_put_object(&c.args.w, "settings");
+    bool changes = put_word(a, &c.args, ROW_USER_TYPE, 't');
+    changes |= put_word(a, &c.args, ROW_USER_STATUS, 's') || key.secret[0] || admin_has(a, 'r');
+    accounts_put_list_option(&c.args.w, model_name(ROW_ROLES), admin_value(a, 'r'));
+    jw_end_object(&c.args.w);
+    explicit_bzero(&key, sizeof key);
+    if (rc == 0 && changes)
+        return accounts_run(a, &c, err);
+    planning_release(&c);
+    return rc != 0 ? rc : err_set(err, ERR_INVALID, "-t or -s is empty");
 }
 
 static bool has_any(const struct admin *a, const char *letters)
@@ -116,24 +105,22 @@ int create_user(struct admin *a, struct err *err)
 {
     if (!has_any(a, "pfg"))
         return err_set(err, ERR_INVALID, "a password is needed: -g makes one up, -f reads one, -p gives one");
-    return put_user(a, AUTH_CREATE_USER, "create user", err);
+    return put_user(a, preview_create_user, err);
 }
 
 int update_user(struct admin *a, struct err *err)
 {
     if (!has_any(a, "pfgtsr"))
         return err_set(err, ERR_INVALID, "what shall change? Give -p, -f, -g, -t, -s or -r");
-    return put_user(a, AUTH_UPDATE_USER, "update user", err);
+    return put_user(a, preview_change_user, err);
 }
 
 int delete_user(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    accounts_request(&q, AUTH_DELETE_USER, "username", str_of(admin_value(a, 'u')));
-    struct accounts_change change = {.tell = accounts_tell,
-                                     .arg = &(struct errand){.q = &q, .before = "delete user"},
-                                     .object = {.prefix = "User:", .name = admin_value(a, 'u')}};
-    return accounts_change_run(a, &change, err);
+    struct planning c = {.runner.preview = preview_delete_user};
+    planning_begin(&c.args);
+    planning_put(a, &c.args, "user", 'u');
+    return accounts_run(a, &c, err);
 }
 
 #define NAME_OPTION {'u', "username", OPT_REQUIRED, "the user's name, which is its AccessKey"}
