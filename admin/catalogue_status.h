@@ -10,7 +10,7 @@
 int catalogue_status_load(struct site site, const struct route_broker *b, bool refreshes,
                           struct json_doc **out, struct err *err) MUSTCHECK;
 bool catalogue_status_has_member(const struct json_doc *status, const char *name);
-/* Joins the differences in retention (retention.h) and all pages of the others into {"differences": [...], "hidden": N}.
+/* Joins the differences of retention.h and all pages of the others into {"differences": [...], "hidden": N}.
  * `status` is that of `b`. json_free(*out); it is NULL after an error. */
 int catalogue_differences_load(struct site site, const struct route_broker *b, const struct json_doc *status,
                                struct json_doc **out, struct err *err) MUSTCHECK;

@@ -10,7 +10,7 @@
 #define OBJECT_RETENTION "Retention"
 #define SETTING_ARCHIVE  "archive" /* Whether a group has an archiveUrl. */
 
-/* Writes rows in the form of CATALOGUE_DIFFERENCES. `status` is a CATALOGUE_STATUS. Only its current members are asked. */
+/* Writes rows in the form of CATALOGUE_DIFFERENCES, for the members that a CATALOGUE_STATUS calls current. */
 int retention_write_differences(struct site site, const struct json_doc *status, struct jw *w,
                                 struct err *err) MUSTCHECK;
 

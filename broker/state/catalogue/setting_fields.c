@@ -1,8 +1,8 @@
 /*
  * setting_fields.c - the retention settings that updateBrokerConfig has set, as fields of a member.
  *
- * A group without topics takes those on which all others agree, when it first meets them. They are fields of the member,
- * and not objects of their own, because earlier releases pass on unknown fields and refuse unknown objects.
+ * A group without topics takes those on which all others agree, when it first meets them. They are fields of the
+ * member, and not objects of their own, because earlier releases pass on unknown fields and refuse unknown objects.
  */
 #include <stdio.h>
 
