@@ -212,7 +212,7 @@ static void write_user_body(struct bld *body, const struct step *s)
 static int write_user(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    bool creates = share_names_has(&s->named, FIELD_DEFINITION);
+    bool creates = !s->before && share_names_has(&s->named, FIELD_DEFINITION);
     int32_t code = !s->after ? AUTH_DELETE_USER : creates ? AUTH_CREATE_USER : AUTH_UPDATE_USER;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, code, 0, false);

@@ -60,7 +60,7 @@ static int each_target(struct runner *r, int (*fn)(struct runner *, uint32_t, st
         has_succeeded |= why.code == 0;
         if (why.code == 0 || why.code == ERR_NO_ROUTE || why.code == ERR_NOT_FOUND)
             continue;
-        if (rc != 0 && r->hooks && r->hooks->failed)
+        if (rc != 0 && r->hooks && r->hooks->failed && strcmp(err->text, why.text) != 0)
             r->hooks->failed(r, err);
         *err = why;
         rc = why.code;
