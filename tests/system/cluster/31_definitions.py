@@ -231,9 +231,10 @@ def an_allow_rule_is_never_without_its_deny_rule(root):
     def changed_rules():
         requests = {line["id"]: line for line in map(json.loads, trail.read_text().split("\n")[:-1])
                     if line.get("request", "").endswith("_ACL") and "fields" in line}
-        return ["Deny" if "payroll" in str(request) else "Allow" for request in requests.values()]
+        names = {"Topic:pay*": "Allow", "Topic:payroll": "Deny"}
+        return [{name for resource, name in names.items() if resource in str(request)} for request in requests.values()]
 
-    wanted = ["Deny", "Allow", "Allow", "Deny", "Deny", "Allow"]
+    wanted = [{"Deny", "Allow"}, {"Allow"}, {"Deny"}, {"Deny", "Allow"}]  # One request is one log entry.
     until(lambda: len(changed_rules()) >= len(wanted), "the changes are audited")
     assert changed_rules() == wanted
 
