@@ -13,10 +13,19 @@
 
 #define OBJECTS_AT_ONCE 100u /* So many of the longest values fit into one response. */
 
-static const struct setting {
-    const char *key, *field;
-} topic_settings[] = {{"readQueueNums", FIELD_QUEUES}, {"writeQueueNums", FIELD_QUEUES}, {"perm", FIELD_PERM},
-                      {"order", FIELD_ORDER},          {"topicSysFlag", FIELD_SYS_FLAG}, {0}};
+/* Returns the next of a topic's settings that the catalogue has as a field of its own, beginning with NULL. */
+static const struct model_row *next_setting(const struct model_row *row)
+{
+    do
+        row = row ? model_next(row) : model_rows(MODEL_TOPIC);
+    while (row && (row->parent || model_has_members(row) || row->id == ROW_STATIC_QUEUES));
+    return row;
+}
+
+static const char *field_of(const struct model_row *row)
+{
+    return row->field ? row->field : row->name;
+}
 
 /* Direct plans have kinds of their own, with the same names. */
 static bool is_named(const struct step_kind *kind, const char *name)
@@ -28,9 +37,9 @@ static bool is_named(const struct step_kind *kind, const char *name)
 
 void fields_add_named(struct share_names *fields, const struct json *settings)
 {
-    for (const struct setting *s = topic_settings; s->key; s++)
-        if (json_get(settings, s->key))
-            share_names_add(fields, s->field, STR(""));
+    for (const struct model_row *row = NULL; (row = next_setting(row));)
+        if (json_get(settings, row->name))
+            share_names_add(fields, field_of(row), STR(""));
     for (const struct json *a = json_first(settings, "attributes"); a; a = a->next)
         share_names_add(fields, FIELD_ATTRIBUTE, a->key);
 }
@@ -42,8 +51,9 @@ static bool topics_agree(const char *field, const struct json *a, const struct j
         return str_eq(json_get_str(json_get(a, "attributes"), key),
                       json_get_str(json_get(b, "attributes"), key));
     }
-    for (const struct setting *s = topic_settings; s->key; s++)
-        if (strcmp(field, s->field) == 0 && json_get_i64(a, s->key, 0) != json_get_i64(b, s->key, 0))
+    for (const struct model_row *row = NULL; (row = next_setting(row));)
+        if (strcmp(field, field_of(row)) == 0 &&
+            json_get_i64(a, row->name, 0) != json_get_i64(b, row->name, 0))
             return false;
     return true;
 }
@@ -117,11 +127,11 @@ static void write_topic(struct jw *w, struct site site, const char *topic, const
     jw_object(w);
     if (str_is(json_get_str(fields, FIELD_DEFINITION), TOPIC_IS_STATIC))
         jw_put_i64(w, STATIC_KEY, count_static_queues(site, topic));
-    for (const struct setting *s = topic_settings; s->key; s++)
-        if (json_get(fields, s->field))
-            jw_put_str(w, s->key,
-                       strcmp(s->field, FIELD_QUEUES) == 0 ? str_cut(&queues, ' ')
-                                                           : json_get_str(fields, s->field));
+    for (const struct model_row *row = NULL; (row = next_setting(row));)
+        if (json_get(fields, field_of(row)))
+            jw_put_str(w, row->name,
+                       strcmp(field_of(row), FIELD_QUEUES) == 0 ? str_cut(&queues, ' ')
+                                                                : json_get_str(fields, field_of(row)));
     jw_put_object(w, "attributes");
     for (const struct json *field = fields->first; field; field = field->next) {
         struct str key = field->key;

@@ -15,16 +15,20 @@
 #define GROUP_NAME_BYTES 120u
 #define GROUPS_AT_ONCE   UINT32_MAX /* Each run reads the whole list, so there is one for each broker group. */
 
-/* These are the settings of a group that its first consumer creates. */
-#define NEW_GROUP                                                                                           \
-    "{\"brokerId\":0,\"consumeBroadcastEnable\":true,\"consumeEnable\":true,\"consumeFromMinEnable\":true," \
-    "\"consumeMessageOrderly\":false,\"notifyConsumerIdsChangedEnable\":true,\"retryMaxTimes\":16,"         \
-    "\"retryQueueNums\":1,\"whichBrokerWhenConsumeSlowly\":1}"
-
-/* These are the other keys of RocketMQ's SubscriptionGroupConfig. */
-static const char *const optional_keys[] = {"attributes",   "consumeTimeoutMinute",
-                                            "groupName",    "groupRetryPolicy",
-                                            "groupSysFlag", "subscriptionDataSet"};
+/* Returns the settings of a group that its first consumer creates. The caller frees them. */
+static struct json_doc *default_settings(void)
+{
+    struct bld text = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&text);
+    char *value = NULL;
+    jw_object(&w);
+    model_write_defaults(&w, MODEL_GROUP, MODEL_SINCE_ROCKETMQ_5);
+    jw_end_object(&w);
+    value_take(&value, &text);
+    struct json_doc *doc = value_parse(value);
+    free(value);
+    return doc;
+}
 
 /* Only our brokers answer in a nameserver's place. */
 static bool is_ours(struct plan *p, const char *broker, int *rc, struct err *err)
@@ -159,57 +163,48 @@ int groups_change(struct step *s, const struct json *settings, struct err *err)
 }
 
 /* An export may have keys of a newer RocketMQ, so only a near miss is refused in one. */
-static int check_imported_key(struct str key, const struct json *defaults, bool is_export, struct err *err)
+static int check_imported_key(struct str key, bool is_export, struct err *err)
 {
     struct nearest nearest = nearest_to(key);
-    char name[PLAN_NAME_MAX];
-    struct str best = STR("");
-    for (const struct json *known = defaults->first; known; known = known->next)
-        if (str_copy(known->key, name, sizeof name) && nearest_offer(&nearest, name))
-            best = known->key;
-    for (size_t i = 0; i < sizeof optional_keys / sizeof optional_keys[0]; i++)
-        if (nearest_offer(&nearest, optional_keys[i]))
-            best = str_of(optional_keys[i]);
-    if (best.len > 0 ? str_eq(best, key) : is_export)
+    for (const struct model_row *row = model_rows(MODEL_GROUP); row; row = model_next(row))
+        if (!row->parent)
+            nearest_offer(&nearest, row->name);
+    /* These are the other keys of RocketMQ's SubscriptionGroupConfig. */
+    nearest_offer(&nearest, "groupName");
+    nearest_offer(&nearest, "subscriptionDataSet");
+    if (nearest.name ? str_is(key, nearest.name) : is_export)
         return 0;
-    return err_set(err, ERR_INVALID, "a group has no setting \"%.*s\"%s%.*s", (int)key.len, key.p,
-                   best.len > 0 ? "; the nearest is " : "", (int)best.len, best.p);
-}
-
-static const struct json *find_member(const struct json *object, struct str key)
-{
-    const struct json *member = object->first;
-    while (member && !str_eq(member->key, key))
-        member = member->next;
-    return member;
+    return err_set(err, ERR_INVALID, "a group has no setting \"%.*s\"%s%s", (int)key.len, key.p,
+                   nearest.name ? "; the nearest is " : "", nearest.name ? nearest.name : "");
 }
 
 int groups_check_keys(const struct step *s, const struct json *settings, struct err *err)
 {
-    struct json_doc *defaults = value_parse(NEW_GROUP), *before = value_parse(s->before);
+    struct json_doc *before = value_parse(s->before);
     int rc = 0;
-    for (const struct json *m = settings ? settings->first : NULL; m && rc == 0; m = m->next)
-        if (!find_member(json_root(defaults), m->key) && !find_member(json_root(before), m->key))
-            rc = check_imported_key(m->key, json_root(defaults), json_get(settings, "groupName"), err);
+    for (const struct json *m = settings ? settings->first : NULL; m && rc == 0; m = m->next) {
+        const struct json *had = json_root(before)->first;
+        while (had && !str_eq(had->key, m->key))
+            had = had->next;
+        if (!had && !model_member(MODEL_GROUP, ROW_NONE, m->key))
+            rc = check_imported_key(m->key, json_get(settings, "groupName"), err);
+    }
     json_free(before);
-    json_free(defaults);
     return rc;
 }
 
 /* Brokers store settings that they do not know, so a misspelt one would be accepted and have no effect. */
-static int check_new_settings(const struct json *settings, const struct json *defaults, struct err *err)
+static int check_new_settings(const struct json *settings, struct err *err)
 {
     for (const struct json *s = settings ? settings->first : NULL; s; s = s->next) {
-        const struct json *known = find_member(defaults, s->key);
-        if (!known)
+        const struct model_row *row = model_member(MODEL_GROUP, ROW_NONE, s->key);
+        char form[MODEL_TEXT_SIZE];
+        if (!row || !row->usual)
             return err_set(err, ERR_INVALID, "settings: a new group has no \"%.*s\"", (int)s->key.len,
                            s->key.p);
-        int64_t number = 0;
-        if (s->type != known->type ||
-            (s->type == JSON_NUMBER && (!str_to_i64(s->text, &number) || number < 0 || number > INT32_MAX)))
-            return err_set(err, ERR_INVALID, "%.*s: %s is wanted", (int)s->key.len, s->key.p,
-                           known->type == JSON_BOOL ? "true or false"
-                                                    : "a whole number from 0 to 2147483647");
+        if (s->type != model_json_type(row) ||
+            (s->type == JSON_NUMBER && model_check_exact(row, s->text, NULL) != 0))
+            return err_set(err, ERR_INVALID, "%s: %s is wanted", row->name, model_form(row, false, form));
     }
     return 0;
 }
@@ -219,8 +214,8 @@ int preview_create_group(struct plan *p, struct err *err)
     const struct json *settings = json_get(p->args, "settings");
     if (settings && settings->type != JSON_OBJECT)
         return err_set(err, ERR_INVALID, "settings: an object is wanted");
-    struct json_doc *defaults = value_parse(NEW_GROUP);
-    int rc = check_new_settings(settings, json_root(defaults), err);
+    struct json_doc *defaults = default_settings();
+    int rc = check_new_settings(settings, err);
     char *value = NULL;
     if (rc == 0 && !value_set_merged(&value, json_root(defaults), settings))
         rc = err_set(err, ERR_TOO_LARGE, "the settings are too long");

@@ -9,7 +9,6 @@
 #include "admin/plans/fields.h"
 #include "admin/plans/member_index.h"
 #include "admin/plans/named.h"
-#include "admin/plans/reserve_spelling.h"
 #include "admin/plans/topic_effects.h"
 #include "admin/queue_order.h"
 #include "common/json/json_put.h"
@@ -19,32 +18,21 @@
 #define TOPICS_AT_ONCE   1000u
 #define LISTED_MIN       16u /* Fewer changes and deletions go one by one, so that each has its own result. */
 
-/* Sorted, as the members of a value are. */
-static const struct number {
-    const char *key;
-    int64_t def, min, max;
-} numbers[] = {{"perm", TOPIC_PERM_DEFAULT, 0, TOPIC_PERM_ALL},
-               {"readQueueNums", TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX},
-               {STATIC_KEY, 0, 1, STATIC_QUEUES_MAX},
-               {"topicSysFlag", 0, 0, INT32_MAX},
-               {"writeQueueNums", TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX},
-               {0}};
-
 /* ---- values ---- */
 
-static bool is_queue_count(const char *key)
-{
-    return strstr(key, "QueueNums") != NULL;
-}
-
+/* The members of a value are sorted. */
 static void put_plain_settings(struct jw *w, const struct json *settings, int64_t static_queues)
 {
-    jw_put_bool(w, "order", json_get_bool(settings, "order", false));
-    for (const struct number *n = numbers; n->key; n++) {
-        bool is_static_key = strcmp(n->key, STATIC_KEY) == 0;
-        if (static_queues > 0 ? !is_queue_count(n->key) : !is_static_key)
-            jw_put_i64(w, n->key, is_static_key ? static_queues : json_get_i64(settings, n->key, n->def));
-    }
+    const char *reads = model_name(ROW_READ_QUEUES), *writes = model_name(ROW_WRITE_QUEUES);
+    jw_put_bool(w, model_name(ROW_ORDER), model_get_bool(settings, ROW_ORDER));
+    jw_put_i64(w, model_name(ROW_PERM), model_get_i64(settings, ROW_PERM));
+    if (static_queues > 0)
+        jw_put_i64(w, STATIC_KEY, static_queues);
+    else
+        jw_put_i64(w, reads, json_get_i64(settings, reads, TOPIC_QUEUES_DEFAULT));
+    jw_put_i64(w, model_name(ROW_TOPIC_SYS_FLAG), model_get_i64(settings, ROW_TOPIC_SYS_FLAG));
+    if (static_queues <= 0)
+        jw_put_i64(w, writes, json_get_i64(settings, writes, TOPIC_QUEUES_DEFAULT));
 }
 
 int64_t topics_static_queues(const char *value)
@@ -88,17 +76,12 @@ static bool is_plain(struct str text)
 
 static int check_setting(const struct json *m, struct err *err)
 {
-    for (const struct number *n = numbers; n->key; n++) {
-        int64_t value;
-        if (!str_is(m->key, n->key))
-            continue;
-        if (str_to_i64(json_str(m), &value) && value >= n->min && value <= n->max)
-            return 0;
-        return err_set(err, ERR_INVALID, "%s: a number from %lld to %lld is wanted", n->key,
-                       (long long)n->min, (long long)n->max);
-    }
-    bool good = str_is(m->key, "order") ? m->type == JSON_BOOL
-                                        : str_is(m->key, "attributes") && m->type == JSON_OBJECT;
+    const struct model_row *row = model_member(MODEL_TOPIC, ROW_NONE, m->key);
+    if (row && row->type == MODEL_NUMBER && model_check_exact(row, json_str(m), NULL) != 0)
+        return err_set(err, ERR_INVALID, "%s: a number from %lld to %lld is wanted", row->name,
+                       (long long)row->min, (long long)row->max);
+    bool good = row && (row->type == MODEL_NUMBER ||
+                        m->type == (row->type == MODEL_SWITCH ? JSON_BOOL : JSON_OBJECT));
     for (const struct json *a = m->first; a && good; a = a->next)
         good = a->type == JSON_STRING && is_plain(a->key) && is_plain(a->text);
     return good ? 0
@@ -111,13 +94,13 @@ static void spell_retention(struct step *s)
 {
     struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
     const struct json *attributes = json_get(json_root(after), "attributes");
-    struct str given = json_get_str(attributes, "reserve.time");
+    struct str given = json_get_str(attributes, ATTR_RESERVE_TIME);
     if (given.len > 0 &&
-        !str_eq(given, json_get_str(json_get(json_root(before), "attributes"), "reserve.time"))) {
-        char text[RESERVE_TEXT_SIZE], *value = NULL, *changed = NULL;
-        value_set_text(&value, reserve_time_spell(given, text));
+        !str_eq(given, json_get_str(json_get(json_root(before), "attributes"), ATTR_RESERVE_TIME))) {
+        char text[MODEL_TEXT_SIZE], *value = NULL, *changed = NULL;
+        value_set_text(&value, model_respell(model_row(ROW_RESERVE_TIME), given, text));
         value_set_node(&changed, attributes);
-        value_set_member(&changed, STR("reserve.time"), value);
+        value_set_member(&changed, STR(ATTR_RESERVE_TIME), value);
         value_set_member(&s->after, STR("attributes"), changed);
         free(changed);
         free(value);

@@ -102,6 +102,27 @@ bool value_set_node(char **value, const struct json *node)
     return value_take(value, &json);
 }
 
+bool value_add_row(char **settings, const struct model_row *row, struct str text)
+{
+    struct json_doc *had = value_parse(*settings);
+    bool is_new = !model_node(row, json_root(had));
+    struct json member = {.type = text.len > 0 ? model_json_type(row) : JSON_NULL,
+                          .key = str_of(row->name),
+                          .text = text,
+                          .boolean = str_is(text, "true")};
+    struct json holder = {.type = JSON_OBJECT, .first = &member};
+    char *attributes = NULL;
+    if (is_new && row->parent) {
+        value_set_merged(&attributes, model_node(model_row(row->parent), json_root(had)), &holder);
+        value_set_member(settings, str_of(model_name(row->parent)), attributes);
+    } else if (is_new) {
+        value_set_merged(settings, json_root(had), &holder);
+    }
+    free(attributes);
+    json_free(had);
+    return is_new;
+}
+
 int64_t value_number(const char *value)
 {
     int64_t number;

@@ -6,6 +6,7 @@
 #define CLIENT_ADMIN_PLANS_VALUE_H
 
 #include "common/json/json.h"
+#include "common/model/model.h"
 #include "common/protocol/attribute_names.h"
 
 #define VALUE_MAX_BYTES (64u << 10)
@@ -21,6 +22,9 @@ bool value_set_merged(char **value, const struct json *base, const struct json *
 bool value_take(char **value, struct bld *json);
 /* Replaces one member of an object, and puts it last. NULL removes it. */
 void value_set_member(char **object, struct str key, const char *value);
+/* Sets one row at the top of some settings, or among their attributes, to a checked value. Empty: JSON's null. Returns
+ * false, and changes nothing, if the settings have the row already. */
+bool value_add_row(char **settings, const struct model_row *row, struct str text);
 
 int64_t value_number(const char *value);                  /* -1: none, or no number */
 int64_t value_member(const char *value, const char *key); /* a number or switch of an object; 0: none */

@@ -24,7 +24,7 @@ static const struct model_row *row_of(struct str field)
 static const char *default_of(struct str field)
 {
     const struct model_row *row = row_of(field);
-    if (str_is(field, SETTING_STATIC) || (row && row->kind == MODEL_USER && row->plain))
+    if (str_is(field, SETTING_STATIC) || (row && row->field_words))
         return "false";
     return row && !row->field && row->kind != MODEL_QUOTA && row->type != MODEL_RETENTION_TIME ? row->usual
                                                                                                : NULL;

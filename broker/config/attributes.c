@@ -75,13 +75,21 @@ static int change_all(struct values *v, struct str text, const struct json *map,
     return rc;
 }
 
-static int write_json(const struct values *v, char out[ATTRIBUTES_JSON_SIZE], struct err *err)
+/* Stored attributes keep their places, so that a request that changes none of them gives the same text. */
+static int write_json(const struct values *v, const struct json_doc *stored, char out[ATTRIBUTES_JSON_SIZE],
+                      struct err *err)
 {
     struct bld json = bld_of(ATTRIBUTES_JSON_SIZE - 1);
     struct jw w = jw_of(&json);
+    const struct json *had = stored ? json_root(stored) : NULL;
     jw_object(&w);
+    for (const struct json *n = had ? had->first : NULL; n; n = n->next) {
+        const struct model_row *row = model_member(MODEL_TOPIC, ROW_TOPIC_ATTRIBUTES, n->key);
+        if (row && v->of[row->id].len > 0 && json_get(had, row->name) == n)
+            jw_put_str(&w, row->name, v->of[row->id]);
+    }
     for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
-        if (v->of[row->id].len > 0)
+        if (v->of[row->id].len > 0 && !json_get(had, row->name))
             jw_put_str(&w, row->name, v->of[row->id]);
     jw_end_object(&w);
     if (json.full) {
@@ -102,7 +110,7 @@ int attributes_change(const char *before, struct str text, const struct json *ma
     struct json_doc *doc = read_values(before, &v);
     int rc = change_all(&v, text, map, err);
     if (rc == 0)
-        rc = write_json(&v, after, err);
+        rc = write_json(&v, doc, after, err);
     json_free(doc);
     return rc;
 }
@@ -160,7 +168,7 @@ void attributes_inherit(const char *agreed, bool has_archive, char out[ATTRIBUTE
     for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
         if (check_change(row, NULL, &v, has_archive, NULL) != 0)
             v.of[row->id] = STR("");
-    if (write_json(&v, out, NULL) != 0)
+    if (write_json(&v, doc, out, NULL) != 0)
         *out = '\0';
     json_free(doc);
 }

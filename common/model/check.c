@@ -39,24 +39,29 @@ int model_word_index(const char *words, struct str text, struct str *spelt)
     return -1;
 }
 
-static struct str translate(const struct model_row *row, struct str text, bool is_from_plain)
+static struct str translate(const char *pairs, struct str text, bool is_word)
 {
-    for (struct str rest = str_of(row->plain_words); rest.len > 0;) {
+    for (struct str rest = str_of(pairs); rest.len > 0;) {
         struct str value = str_trim(str_cut(&rest, ',')), word = str_cut(&value, '=');
-        if (is_same_word(is_from_plain ? word : value, text))
-            return is_from_plain ? value : word;
+        if (is_same_word(is_word ? word : value, text))
+            return is_word ? value : word;
     }
     return text;
 }
 
 struct str model_from_plain(const struct model_row *row, struct str word)
 {
-    return translate(row, word, true);
+    return translate(row->plain_words, word, true);
 }
 
 struct str model_to_plain(const struct model_row *row, struct str value)
 {
-    return translate(row, value, false);
+    return translate(row->plain_words, value, false);
+}
+
+struct str model_from_field(const struct model_row *row, struct str word)
+{
+    return translate(row->field_words, word, true);
 }
 
 bool model_is_name(enum model_kind kind, struct str name)
@@ -217,6 +222,13 @@ static bool is_exact(const struct model_row *row, struct str text)
     if (row->type == MODEL_RETENTION_TIME)
         return topic_reserve_minutes(text) != RESERVE_INVALID;
     return spell(row, text, spelt) && str_is(text, spelt);
+}
+
+struct str model_respell(const struct model_row *row, struct str text, char spelt[MODEL_TEXT_SIZE])
+{
+    bool is_respelt =
+        row->type == MODEL_RETENTION_TIME && !is_exact(row, text) && spell_retention(text, spelt);
+    return is_respelt ? str_of(spelt) : text;
 }
 
 int model_check_exact(const struct model_row *row, struct str text, struct err *err)

@@ -11,7 +11,7 @@
 
 static struct str resolve(const struct model_row *row, struct str value)
 {
-    return value.len == 0 || str_is(value, VALUE_UNSET) ? str_of(row->usual) : model_from_plain(row, value);
+    return value.len == 0 || str_is(value, VALUE_UNSET) ? str_of(row->usual) : model_from_field(row, value);
 }
 
 /* Returns a number by which values of the row can be ordered. */

@@ -61,7 +61,15 @@ const struct model_row *model_next(const struct model_row *row)
 const struct model_row *model_find(enum model_kind kind, struct str name)
 {
     const struct model_row *row = model_rows(kind);
-    while (row && !str_is(name, row->name) && !(row->plain && str_is(name, row->plain)))
+    while (row && !str_is(name, row->name))
+        row = model_next(row);
+    return row;
+}
+
+const struct model_row *model_find_plain(enum model_kind kind, struct str name)
+{
+    const struct model_row *row = model_rows(kind);
+    while (row && !(row->plain && str_is(name, row->plain)))
         row = model_next(row);
     return row;
 }
@@ -135,13 +143,21 @@ bool model_get_bool(const struct json *holder, enum model_id id)
     return json_get_bool(holder, model_name(id), str_is(str_of(model_row(id)->usual), "true"));
 }
 
+enum json_type model_json_type(const struct model_row *row)
+{
+    if (model_is_attribute(row))
+        return JSON_STRING;
+    if (row->type == MODEL_SWITCH)
+        return JSON_BOOL;
+    return row->type == MODEL_NUMBER || row->type == MODEL_NUMBERS ? JSON_NUMBER : JSON_STRING;
+}
+
 void model_write(struct jw *w, const struct model_row *row, struct str value)
 {
-    bool is_bare = row->type == MODEL_SWITCH || row->type == MODEL_NUMBER || row->type == MODEL_NUMBERS;
-    if (is_bare && !model_is_attribute(row))
-        jw_raw(w, value);
-    else
+    if (model_json_type(row) == JSON_STRING)
         jw_str(w, value);
+    else
+        jw_raw(w, value);
 }
 
 void model_write_defaults(struct jw *w, enum model_kind kind, unsigned without)

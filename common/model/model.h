@@ -86,9 +86,10 @@ struct model_row {
     enum model_kind kind;
     enum model_type type;
     const char *name;        /* RocketMQ's, in requests, JSON and files */
-    const char *plain;       /* the option of `topic create` or `group create`, or NULL; rows may share one */
+    const char *plain;       /* its option in `topic create` and the like, or NULL; rows may share one */
     const char *plain_words; /* "word=value, word=value": what the plain name takes, if that differs */
     const char *field;       /* the catalogue's name for it, if model_field could not derive that */
+    const char *field_words; /* "word=value, word=value": what that field holds, if that differs */
     const char *usual;       /* the default, or NULL if there is none */
     int64_t min, max;
     const char *unit;  /* as in common/text/spelling.h */
@@ -108,8 +109,10 @@ const struct model_row *model_row(enum model_id id);
 /* These two walk all rows of a kind in the table's order, in which a parent precedes its members. */
 const struct model_row *model_rows(enum model_kind kind);
 const struct model_row *model_next(const struct model_row *row);
-/* Returns the first row with this name or plain name, at any depth. */
+/* Returns the first row with this name, at any depth. */
 const struct model_row *model_find(enum model_kind kind, struct str name);
+/* Returns the first row with this plain name. */
+const struct model_row *model_find_plain(enum model_kind kind, struct str name);
 /* Returns the row with this name directly under `parent`. */
 const struct model_row *model_member(enum model_kind kind, enum model_id parent, struct str name);
 /* Returns the row for a setting as the catalogue and its differences name it, such as "attribute:reserve.time". */
@@ -148,7 +151,9 @@ struct str model_value(enum model_id id, const struct json *settings);
 struct str model_get_str(const struct json *holder, enum model_id id);
 int64_t model_get_i64(const struct json *holder, enum model_id id);
 bool model_get_bool(const struct json *holder, enum model_id id);
-/* Writes a checked value with the JSON type that brokers want. */
+/* Returns the JSON type in which brokers want a single value, or an item of a list. */
+enum json_type model_json_type(const struct model_row *row);
+/* Writes a checked value with that type. */
 void model_write(struct jw *w, const struct model_row *row, struct str value);
 /* Writes the members for all defaults at the top of an object, except those of rows with one of the flags `without`. */
 void model_write_defaults(struct jw *w, enum model_kind kind, unsigned without);
@@ -167,9 +172,13 @@ int model_check_plain(const struct model_row *row, struct str text, char spelt[M
 const char *model_form(const struct model_row *row, bool is_plain, char text[MODEL_TEXT_SIZE]);
 /* Checks a single value of a request, which must be spelt exactly. ERR_INVALID says "must be ...". */
 int model_check_exact(const struct model_row *row, struct str text, struct err *err) MUSTCHECK;
+/* Returns a retention time such as "7days" as brokers take it, in `spelt`. Any other text comes back as it is. */
+struct str model_respell(const struct model_row *row, struct str text, char spelt[MODEL_TEXT_SIZE]);
 /* Return the value for one of the row's plain words, and the reverse. Any other text comes back as it is. */
 struct str model_from_plain(const struct model_row *row, struct str word);
 struct str model_to_plain(const struct model_row *row, struct str value);
+/* The same for what the catalogue's field holds. */
+struct str model_from_field(const struct model_row *row, struct str word);
 /* Returns the place of a word in "a, b", in any case, or -1. Sets *spelt if that is not NULL. */
 int model_word_index(const char *words, struct str text, struct str *spelt);
 /* Returns true if brokers take this name for an object of the kind. */
@@ -177,7 +186,7 @@ bool model_is_name(enum model_kind kind, struct str name);
 
 /* ---- effects (effects.c): sets of enum model_effect. Only brokers can count the messages that would go. ---- */
 
-/* Returns what changing one value can do. Values may also be plain words, or the catalogue's "(unset)". */
+/* Returns what changing one value can do. Values may also be the catalogue's words, or its "(unset)". */
 unsigned model_effects(const struct model_row *row, struct str before, struct str after);
 /* The same for one row between two states of a whole object. It also knows how rows bear on each other: a compacted
  * topic without a reserve.time is kept for ever. */

@@ -11,23 +11,12 @@
 #include "tools/mqadmin/daily/objects.h"
 #include "tools/mqadmin/topics/survey.h"
 
-#define RETRIES_DEFAULT 16
-
 #define GROUP_OPTIONS {'g', "group", OPT_NAME, "consumer group"}, ONE_CLUSTER_OPTION
 #define SETTING_OPTIONS                                                                        \
     {'r', "retries", OPT_VALUE, "retries before a message is dead, unless the consumer says"}, \
         {'e', "enabled", OPT_BOOLEAN, "false: it gets no messages"},                           \
         {'o', "orderly", OPT_BOOLEAN, "true: it consumes in order"},                           \
         {'B', "broadcast", OPT_BOOLEAN, "false: it may not consume by broadcast"}
-
-static const struct group_switch {
-    const char *key;
-    char letter;
-    bool usual;
-} switches[] = {{"consumeEnable", 'e', true},
-                {"consumeMessageOrderly", 'o', false},
-                {"consumeBroadcastEnable", 'B', true},
-                {0}};
 
 /* A lag of 0 would say that a group without offsets has caught up. */
 static void report_if_known(struct admin *a, bool is_known, int64_t value)
@@ -104,9 +93,10 @@ static void report_settings(struct admin *a, const struct plan *p)
     for (uint32_t i = 0; p && i < p->count; i++) {
         struct json_doc *doc = value_parse(p->steps[i].before);
         report_text(a, p->steps[i].broker);
-        report_i64(a, json_get_i64(json_root(doc), "retryMaxTimes", RETRIES_DEFAULT));
-        for (const struct group_switch *s = switches; s->key; s++)
-            report_bool(a, json_get_bool(json_root(doc), s->key, s->usual));
+        report_i64(a, model_get_i64(json_root(doc), ROW_RETRIES));
+        report_bool(a, model_get_bool(json_root(doc), ROW_CONSUME));
+        report_bool(a, model_get_bool(json_root(doc), ROW_ORDERLY));
+        report_bool(a, model_get_bool(json_root(doc), ROW_BROADCAST));
         report_node(a, json_root(doc));
         json_free(doc);
     }
@@ -169,18 +159,10 @@ static const struct admin_verb describe_verb = {"groupDescribe",
 
 static int put_settings(const struct admin *a, struct jw *w, struct err *err)
 {
-    int64_t retries;
-    int rc = admin_number(a, 'r', 0, 0, INT32_MAX, &retries, err);
-    jw_put_object(w, "settings");
-    if (admin_has(a, 'r'))
-        jw_put_i64(w, "retryMaxTimes", retries);
-    for (const struct group_switch *s = switches; s->key && rc == 0; s++) {
-        bool value;
-        rc = admin_bool(a, s->letter, s->usual, &value, err);
-        if (admin_has(a, s->letter))
-            jw_put_bool(w, s->key, value);
-    }
-    jw_end_object(w);
+    char *settings = NULL;
+    int rc = objects_add_settings(a, MODEL_GROUP, &settings, err);
+    value_put(w, "settings", settings ? settings : "{}");
+    free(settings);
     return rc;
 }
 

@@ -75,6 +75,28 @@ int objects_read(struct admin *a, struct plan **out, struct err *err)
     return rc;
 }
 
+int objects_add_settings(const struct admin *a, enum model_kind kind, char **settings, struct err *err)
+{
+    for (const struct model_row *row = model_rows(kind); row; row = model_next(row)) {
+        char text[MODEL_TEXT_SIZE];
+        snprintf(text, sizeof text, "--%s", row->plain ? row->plain : "");
+        const struct admin_option *o = admin_find_option(a->verb, str_of(text));
+        if (!o || !admin_has(a, o->letter))
+            continue;
+        struct str given = str_of(o->kind == OPT_FLAG ? "true" : admin_value(a, o->letter));
+        if (model_check_plain(row, given, text, NULL) != 0)
+            return err_set(err, ERR_INVALID, "--%s %s: %s is wanted", o->name, given.p,
+                           model_form(row, true, text));
+        struct str value = str_of(text);
+        if (row->type ==
+            MODEL_RETENTION_TIME) /* It keeps the unit that was typed, and "default" removes it. */
+            value = str_eq(model_from_plain(row, given), given) ? model_respell(row, given, text) : STR("");
+        if (!value_add_row(settings, row, value))
+            return err_set(err, ERR_INVALID, "%s is given twice", row->name);
+    }
+    return 0;
+}
+
 int objects_require_change(const struct admin *a, const char *letters, struct err *err)
 {
     for (; *letters; letters++)

@@ -17,6 +17,9 @@ typedef int object_arguments(const struct admin *a, struct jw *w, struct err *er
 int objects_change(struct admin *a, plan_preview *preview, object_arguments *put, struct err *err) MUSTCHECK;
 /* Makes a plan with a step for each running broker group that has the named object. Free it with plan_free. */
 int objects_read(struct admin *a, struct plan **out, struct err *err) MUSTCHECK;
+/* Adds to *settings, a value, the rows whose plain names are options of this call. A removal is null. */
+int objects_add_settings(const struct admin *a, enum model_kind kind, char **settings,
+                         struct err *err) MUSTCHECK;
 /* Fails unless an option with one of these letters is given. */
 int objects_require_change(const struct admin *a, const char *letters, struct err *err) MUSTCHECK;
 

@@ -1,14 +1,11 @@
 /* topics.c - topic list, describe, create, alter and delete. */
 #include "admin/plans/topics.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 
 #include "admin/plans/fields.h"
 #include "admin/plans/named.h"
-#include "admin/plans/reserve_spelling.h"
 #include "common/base/cut.h"
-#include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/internal_names.h"
 #include "common/protocol/reserve_time.h"
@@ -21,15 +18,6 @@
 #define RETENTION_OPTION {'r', "retention", OPT_VALUE, "such as 90d, forever or default; it needs an archive"}
 #define TYPE_OPTION      {'T', "type", OPT_VALUE, "normal, fifo, delay, transaction, priority, lite or mixed"}
 #define ACCESS_OPTION    {'p', "access", OPT_VALUE, "read-write, read-only, write-only or none"}
-
-static const struct access {
-    const char *name;
-    int64_t perm;
-} accesses[] = {{"read-write", PERM_READ | PERM_WRITE},
-                {"read-only", PERM_READ},
-                {"write-only", PERM_WRITE},
-                {"none", 0},
-                {0}};
 
 /* ---- list ---- */
 
@@ -69,27 +57,21 @@ static const struct admin_verb list_verb = {
 
 /* ---- describe ---- */
 
-static void report_attribute(struct admin *a, const struct json *attributes, const char *key,
-                             const char *usual)
-{
-    report_str(a, json_get(attributes, key) ? json_get_str(attributes, key) : str_of(usual));
-}
-
 static void report_settings(struct admin *a, const struct step *s)
 {
     struct json_doc *doc = value_parse(s->before);
     const struct json *settings = json_root(doc), *attributes = json_get(settings, "attributes");
     int64_t static_queues = topics_static_queues(s->before);
-    const struct access *access = accesses;
-    while (access->perm != (json_get_i64(settings, "perm", 0) & (PERM_READ | PERM_WRITE)))
-        access++;
+    char perm[] = {(char)('0' + (model_get_i64(settings, ROW_PERM) & (PERM_READ | PERM_WRITE))), '\0'};
+    struct str retention = json_get_str(attributes, ATTR_RESERVE_TIME);
+    if (retention.len == 0)
+        retention = str_of(reserve_kept_minutes_of(attributes) == RESERVE_FOREVER ? "forever" : "default");
     report_text(a, s->broker);
     report_i64(a, json_get_i64(settings, "writeQueueNums", static_queues));
     report_bool(a, static_queues > 0);
-    report_text(a, access->name);
-    report_attribute(a, attributes, "message.type", "UNSPECIFIED");
-    report_attribute(a, attributes, "reserve.time",
-                     reserve_kept_minutes_of(attributes) == RESERVE_FOREVER ? "forever" : "default");
+    report_str(a, model_to_plain(model_row(ROW_PERM), str_of(perm)));
+    report_str(a, model_get_str(attributes, ROW_MESSAGE_TYPE));
+    report_str(a, retention);
     report_node(a, attributes);
     report_node(a, settings);
     json_free(doc);
@@ -143,30 +125,6 @@ static int add_attribute(char **attributes, struct str key, struct str text, str
     return rc;
 }
 
-static int add_retention(char **attributes, const char *given, struct err *err)
-{
-    char text[RESERVE_TEXT_SIZE];
-    bool is_default = strcmp(given, "default") == 0;
-    struct str value = is_default ? STR("") : reserve_time_spell(str_of(given), text);
-    if (!is_default && topic_reserve_minutes(value) == RESERVE_INVALID)
-        return err_set(err, ERR_INVALID,
-                       "--retention %s: whole minutes such as 30min or 90d, forever or default are wanted",
-                       given);
-    return add_attribute(attributes, STR("reserve.time"), value, err);
-}
-
-static int add_type(char **attributes, const char *given, struct err *err)
-{
-    if (!given[0])
-        return err_set(err, ERR_INVALID, "--type is empty");
-    char *type = mem_copy(given, strlen(given));
-    for (char *c = type; *c; c++)
-        *c = (char)toupper((unsigned char)*c);
-    int rc = add_attribute(attributes, STR("message.type"), str_of(type), err);
-    free(type);
-    return rc;
-}
-
 static int add_listed(char **attributes, const char *list, struct err *err)
 {
     int rc = 0;
@@ -184,49 +142,17 @@ static int add_listed(char **attributes, const char *list, struct err *err)
     return rc;
 }
 
-static int put_attributes(const struct admin *a, struct jw *w, struct err *err)
-{
-    char *attributes = NULL;
-    int rc = admin_has(a, 'a') ? add_listed(&attributes, admin_value(a, 'a'), err) : 0;
-    if (rc == 0 && admin_has(a, 'r'))
-        rc = add_retention(&attributes, admin_value(a, 'r'), err);
-    if (rc == 0 && admin_has(a, 'T'))
-        rc = add_type(&attributes, admin_value(a, 'T'), err);
-    if (rc == 0 && admin_has(a, 'C'))
-        rc = add_attribute(&attributes, STR("cleanup.policy"), STR("COMPACTION"), err);
-    if (attributes)
-        value_put(w, "attributes", attributes);
-    free(attributes);
-    return rc;
-}
-
-static int put_access(const char *given, struct jw *w, struct err *err)
-{
-    const struct access *access = accesses;
-    while (access->name && !admin_same_name(str_of(given), access->name))
-        access++;
-    if (!access->name)
-        return err_set(err, ERR_INVALID, "--access %s: read-write, read-only, write-only or none is wanted",
-                       given);
-    jw_put_i64(w, "perm", access->perm);
-    return 0;
-}
-
 static int put_changes(const struct admin *a, struct jw *w, struct err *err)
 {
-    int64_t queues;
-    int rc = admin_number(a, 'q', 0, 1, ROUTE_QUEUES_MAX, &queues, err);
+    char *attributes = NULL, *changes = NULL;
+    int rc = admin_has(a, 'a') ? add_listed(&attributes, admin_value(a, 'a'), err) : 0;
+    value_set_member(&changes, STR("attributes"), attributes);
+    rc = rc != 0 ? rc : objects_add_settings(a, MODEL_TOPIC, &changes, err);
     jw_put_bool(w, "keepOrder", admin_has(a, 'K'));
     jw_put_bool(w, "discard", admin_has(a, 'D'));
-    jw_put_object(w, "changes");
-    if (rc == 0 && queues > 0) {
-        jw_put_i64(w, "readQueueNums", queues);
-        jw_put_i64(w, "writeQueueNums", queues);
-    }
-    if (rc == 0 && admin_has(a, 'p'))
-        rc = put_access(admin_value(a, 'p'), w, err);
-    rc = rc != 0 ? rc : put_attributes(a, w, err);
-    jw_end_object(w);
+    value_put(w, "changes", changes);
+    free(attributes);
+    free(changes);
     return rc;
 }
 

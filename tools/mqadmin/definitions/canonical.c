@@ -1,84 +1,58 @@
-/* canonical.c - reads settings by the tables of schema.c. An error never quotes a value, which might be a password. */
+/* canonical.c - reads settings by the model's rows. An error never quotes a value, which might be a password. */
 #include "tools/mqadmin/definitions/canonical.h"
 
-#include <strings.h>
-
-#include "admin/plans/reserve_spelling.h"
 #include "admin/plans/value.h"
 #include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
-#include "common/json/json_put.h"
-#include "common/protocol/reserve_time.h"
 #include "common/text/nearest.h"
-#include "common/text/spelling.h"
-#include "common/text/user_file.h"
 
-#define KEY_SIZE     64u /* Limits a key in an error. */
-#define TYPO_EDITS   2u  /* A key that is so near to a known one is taken for a slip of the finger. */
-#define HOUR_MINUTES INT64_C(60)
-#define DAY_MINUTES  (24 * HOUR_MINUTES)
+#define KEY_SIZE   64u /* Limits a key in an error. */
+#define TYPO_EDITS 2u  /* A key that is so near to a known one is taken for a slip of the finger. */
 
-/* Returns the word of "a, b" that is `text` in any case, or an empty one. */
-static struct str find_word(const char *words, struct str text)
+/* Says which keys an object may have. */
+struct scope {
+    enum model_kind kind;
+    enum model_id parent;
+    const char *other_keys;
+};
+
+static struct str text_of(const struct json *node)
 {
-    for (struct str rest = str_of(words); rest.len > 0 && text.len > 0;) {
-        struct str word = str_trim(str_cut(&rest, ','));
-        if (word.len == text.len && strncasecmp(word.p, text.p, word.len) == 0)
-            return word;
+    return node->type == JSON_BOOL ? str_of(node->boolean ? "true" : "false") : node->text;
+}
+
+char *canonical_default(const struct model_row *row)
+{
+    struct bld text = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&text);
+    char *value = NULL;
+    if (model_has_members(row) || row->type == MODEL_ROLE_NAMES)
+        value_set(&value, row->parent ? NULL : model_has_members(row) ? "{}" : "[]");
+    if (row->usual) {
+        model_write(&w, row, str_of(row->usual));
+        value_take(&value, &text);
     }
-    return STR("");
+    return value;
 }
 
-/* ---- single values; each function returns false for a wrong one ---- */
+/* ---- values; each function returns false for a wrong one ---- */
 
-static bool write_switch(struct jw *w, struct str text)
+static bool write_single(struct jw *w, const struct model_row *row, const struct json *node)
 {
-    enum spelling_switch value = spelling_switch(text);
-    jw_bool(w, value != SPELLING_FALSE);
-    return value != SPELLING_UNKNOWN;
-}
-
-static bool write_number(struct jw *w, const struct setting *s, struct str text)
-{
-    int64_t number = 0;
-    bool is_valid = spelling_number(text, s->unit, &number) && number >= s->min && number <= s->max;
-    jw_i64(w, number);
+    char spelt[MODEL_TEXT_SIZE];
+    bool is_valid = model_check(row, text_of(node), spelt, NULL) == 0;
+    if (is_valid)
+        model_write(w, row, str_of(spelt));
     return is_valid;
 }
 
-static bool write_retention(struct jw *w, struct str text)
-{
-    char spelt[RESERVE_TEXT_SIZE];
-    int64_t minutes = topic_reserve_minutes(reserve_time_spell(text, spelt));
-    if (minutes == RESERVE_INVALID)
-        return false;
-    if (minutes == RESERVE_DEFAULT || minutes == RESERVE_FOREVER)
-        jw_cstr(w, minutes == RESERVE_DEFAULT ? "-1" : "forever");
-    else if (minutes % DAY_MINUTES == 0)
-        bld_fmt(w->out, "\"%" PRId64 "d\"", minutes / DAY_MINUTES);
-    else if (minutes % HOUR_MINUTES == 0)
-        bld_fmt(w->out, "\"%" PRId64 "h\"", minutes / HOUR_MINUTES);
-    else
-        bld_fmt(w->out, "\"%" PRId64 "m\"", minutes);
-    return true;
-}
-
-static bool write_share(struct jw *w, struct str text)
-{
-    int64_t percent;
-    if (text.len == 0 || text.p[text.len - 1] != '%')
-        return !str_to_i64(text, &percent) && write_switch(w, text);
-    jw_str(w, text);
-    return str_to_i64((struct str){text.p, text.len - 1}, &percent) && percent >= 0 && percent <= 100;
-}
-
-static bool write_numbers(struct jw *w, const struct setting *s, const struct json *list)
+static bool write_numbers(struct jw *w, const struct model_row *row, const struct json *list)
 {
     bool is_valid = list->type == JSON_ARRAY;
     jw_array(w);
     for (const struct json *item = list->first; item && is_valid; item = item->next)
-        is_valid = write_number(w, s, item->text);
+        is_valid = write_single(w, row, item);
     jw_end_array(w);
     return is_valid;
 }
@@ -88,13 +62,13 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-static bool write_roles(struct jw *w, const struct setting *s, const struct json *list)
+static bool write_roles(struct jw *w, const struct model_row *row, const struct json *list)
 {
-    bool is_valid = list->type == JSON_ARRAY && json_count(list) <= s->max;
-    char **names = (char **)mem_new((size_t)s->max, sizeof *names);
+    bool is_valid = list->type == JSON_ARRAY && json_count(list) <= row->max;
+    char **names = (char **)mem_new((size_t)row->max, sizeof *names);
     size_t count = 0;
     for (const struct json *item = list->first; item && is_valid; item = item->next) {
-        is_valid = schema_is_name(SECTION_ROLES, item->text);
+        is_valid = model_is_name(MODEL_ROLE, item->text);
         names[count++] = mem_copy(item->text.p, item->text.len);
     }
     qsort((void *)names, count, sizeof *names, compare_names);
@@ -109,55 +83,17 @@ static bool write_roles(struct jw *w, const struct setting *s, const struct json
     return is_valid;
 }
 
-static bool write_value(struct jw *w, const struct setting *s, const struct json *node)
-{
-    struct str text =
-        node->type == JSON_BOOL ? str_of(node->boolean ? "true" : "false") : user_trim(node->text);
-    switch (s->type) {
-    case SETTING_SWITCH:
-        return write_switch(w, text);
-    case SETTING_NUMBER:
-        return write_number(w, s, text);
-    case SETTING_WORD:
-        jw_str(w, find_word(s->words, text));
-        return find_word(s->words, text).len > 0;
-    case SETTING_NAME:
-        jw_str(w, text);
-        return schema_is_name(SECTION_TOPICS, text);
-    case SETTING_RETENTION:
-        return write_retention(w, text);
-    case SETTING_SHARE:
-        return write_share(w, text);
-    case SETTING_NUMBERS:
-        return write_numbers(w, s, node);
-    case SETTING_ROLES:
-        return write_roles(w, s, node);
-    default:
-        return false;
-    }
-}
-
 /* ---- errors ---- */
 
-static int refuse_value(const struct canonical_reader *r, const struct setting *s, const struct json *node)
+/* `row` is NULL for an entry's whole settings. */
+static int refuse_value(const struct canonical_reader *r, const struct model_row *row,
+                        const struct json *node)
 {
-    static const char *const forms[] = {[SETTING_SWITCH] = "true or false",
-                                        [SETTING_WORD] = "one of ",
-                                        [SETTING_NAME] = "a name",
-                                        [SETTING_RETENTION] = "a time such as 90d, 12h or 30m, or forever",
-                                        [SETTING_SHARE] = "true, false, or 0% to 100%",
-                                        [SETTING_NUMBERS] = "a list of times, such as [1s, 5s]",
-                                        [SETTING_ROLES] = "a list of up to 16 names, such as [billing]",
-                                        [SETTING_OBJECT] = "keys with values",
-                                        [SETTING_ATTRIBUTES] = "keys with values"};
+    char form[MODEL_TEXT_SIZE];
     if (r->mode == CANONICAL_MINIMAL)
         return ERR_INVALID;
-    if (s->type == SETTING_NUMBER)
-        return tree_refuse(
-            r->tree, node, r->err, "%.*s must be a whole number from %" PRId64 " to %" PRId64 "%s%s",
-            (int)node->key.len, node->key.p, s->min, s->max, s->unit ? " " : "", s->unit ? s->unit : "");
-    return tree_refuse(r->tree, node, r->err, "%s must be %s%s", s->key, forms[s->type],
-                       s->words ? s->words : "");
+    return tree_refuse(r->tree, node, r->err, "%s must be %s", row ? row->name : "this",
+                       row ? model_form(row, false, form) : "keys with values");
 }
 
 /* A word that was left out, as in consumeOrderly, takes more edits than the way to an unrelated key. */
@@ -170,73 +106,113 @@ static bool abbreviates(const char *key, const char *known)
     return *key == '\0';
 }
 
-static int refuse_key(const struct canonical_reader *r, const struct setting *settings,
-                      const char *other_keys, const struct json *member)
+static void offer_rows(const struct canonical_reader *r, const struct scope *in, const char *key,
+                       struct nearest *nearest, char best[2 * KEY_SIZE])
+{
+    const struct model_row *abbreviated = NULL;
+    for (const struct model_row *row = model_rows(in->kind); row; row = model_next(row)) {
+        bool is_here = row->parent == in->parent;
+        if ((row->flags & MODEL_INTERNAL) ||
+            (!is_here && (!row->parent || model_row(row->parent)->parent != in->parent)))
+            continue;
+        if (nearest_offer(nearest, row->name))
+            snprintf(best, 2 * KEY_SIZE, "%s%s%s", row->name, is_here ? "" : ", under ",
+                     is_here ? "" : model_name(row->parent));
+        if (row->plain && nearest_offer(nearest, row->plain)) {
+            bool is_taken = r->takes_plain_names && !in->parent;
+            snprintf(best, 2 * KEY_SIZE, "%s%s%s", is_taken ? row->plain : row->name,
+                     is_taken || is_here ? "" : ", under ",
+                     is_taken || is_here ? "" : model_name(row->parent));
+        }
+        if (is_here && abbreviates(key, row->name))
+            abbreviated = row;
+    }
+    if (abbreviated && nearest->distance > TYPO_EDITS)
+        snprintf(best, 2 * KEY_SIZE, "%s", abbreviated->name);
+}
+
+static int refuse_key(const struct canonical_reader *r, const struct scope *in, const struct json *member)
 {
     if (r->mode == CANONICAL_MINIMAL)
         return ERR_INVALID;
     char key[KEY_SIZE], other[KEY_SIZE], best[2 * KEY_SIZE] = "";
     snprintf(key, sizeof key, "%.*s", (int)member->key.len, member->key.p);
     key[strcspn(key, ":= ")] = '\0'; /* After a slip, YAML takes the value for a part of the key. */
-    if (find_word("password, secretKey", str_of(key)).len > 0)
+    if (model_word_index("password, secretKey", str_of(key), NULL) >= 0)
         return tree_refuse(r->tree, member, r->err,
                            "a password does not belong in this file: use passwordFile or passwordEnv");
     struct nearest nearest = nearest_to(str_of(key));
     nearest.distance = KEY_SIZE;
-    for (struct str rest = str_of(other_keys); rest.len > 0;)
+    for (struct str rest = str_of(in->other_keys); rest.len > 0;)
         if (str_copy(str_trim(str_cut(&rest, ',')), other, sizeof other) && nearest_offer(&nearest, other))
             snprintf(best, sizeof best, "%s", other);
-    for (const struct setting *s = settings; s->key; s++) {
-        if (nearest_offer(&nearest, s->key))
-            snprintf(best, sizeof best, "%s", s->key);
-        for (const struct setting *inner = s->members; inner && inner->key; inner++)
-            if (nearest_offer(&nearest, inner->key))
-                snprintf(best, sizeof best, "%s, under %s", inner->key, s->key);
-    }
-    for (const struct setting *s = settings; s->key; s++)
-        if (nearest.distance > TYPO_EDITS && abbreviates(key, s->key))
-            snprintf(best, sizeof best, "%s", s->key);
+    offer_rows(r, in, key, &nearest, best);
     return tree_refuse(r->tree, member, r->err, "unknown key \"%s%s\"; the nearest is %s", key,
                        strlen(key) < member->key.len ? "..." : "", best);
 }
 
 /* ---- objects ---- */
 
-/* NOLINTBEGIN(misc-no-recursion): the tables of schema.c limit the depth. */
+/* NOLINTBEGIN(misc-no-recursion): the model's tables limit the depth. */
 
-static int write_member(const struct canonical_reader *r, const struct setting *parent,
-                        const char *other_keys, const struct json *member, struct jw *w)
+static int read_object(const struct canonical_reader *r, const struct scope *in, const struct json *object,
+                       char **value);
+
+static int read_setting(const struct canonical_reader *r, const struct model_row *row,
+                        const struct json *node, char **value)
 {
-    const struct setting *s = schema_find(parent->members, member->key);
-    bool is_attribute = parent->type == SETTING_ATTRIBUTES;
-    char *value = NULL;
-    int rc = s ? canonical_setting(r, s, member, &value) : refuse_key(r, parent->members, other_keys, member);
-    if (value && is_attribute && value[0] != '"')
-        value_set_text(&value, str_of(value));
+    if (model_has_members(row))
+        return read_object(r, &(struct scope){row->kind, row->id, ""}, node, value);
+    struct bld text = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&text);
+    bool is_valid = row->type == MODEL_NUMBERS      ? write_numbers(&w, row, node)
+                    : row->type == MODEL_ROLE_NAMES ? write_roles(&w, row, node)
+                                                    : write_single(&w, row, node);
+    is_valid = is_valid && value_take(value, &text);
+    bld_drop(&text);
+    return is_valid ? 0 : refuse_value(r, row, node);
+}
+
+static int write_member(const struct canonical_reader *r, const struct scope *in, const struct json *member,
+                        struct jw *w)
+{
+    const struct model_row *row = model_member(in->kind, in->parent, member->key);
+    bool is_known = row && !(row->flags & MODEL_INTERNAL);
+    char *value = NULL, *usual = is_known && r->mode == CANONICAL_MINIMAL ? canonical_default(row) : NULL;
+    int rc = is_known ? read_setting(r, row, member, &value) : refuse_key(r, in, member);
     if (rc != 0 && r->mode == CANONICAL_EXPORTED)
         escape_fprintf(stderr, "mqadmin: %s (passed on as it is)\n", r->err->text);
-    if (r->mode == CANONICAL_EXPORTED && (rc != 0 || (is_attribute && member->type == JSON_STRING))) {
+    if (r->mode == CANONICAL_EXPORTED &&
+        (rc != 0 || (model_is_attribute(row) && member->type == JSON_STRING))) {
         jw_key_str(w, member->key);
         jw_node(w, member);
-    } else if (s && value && (r->mode != CANONICAL_MINIMAL || !value_equal(value, s->usual))) {
-        value_put(w, s->key, value);
+    } else if (is_known && value && !value_equal(value, usual)) {
+        value_put(w, row->name, value);
     }
     free(value);
+    free(usual);
     return r->mode == CANONICAL_STRICT ? rc : 0;
 }
 
-static int read_object(const struct canonical_reader *r, const struct setting *s, const char *other_keys,
-                       const struct json *object, char **value)
+static bool is_read_elsewhere(const struct canonical_reader *r, const struct scope *in, struct str key)
+{
+    struct str other;
+    return (model_word_index(in->other_keys, key, &other) >= 0 && str_eq(other, key)) ||
+           (r->takes_plain_names && !in->parent && model_find_plain(in->kind, key));
+}
+
+static int read_object(const struct canonical_reader *r, const struct scope *in, const struct json *object,
+                       char **value)
 {
     if (object->type != JSON_OBJECT)
-        return refuse_value(r, s, object);
+        return refuse_value(r, in->parent ? model_row(in->parent) : NULL, object);
     struct bld text = bld_of(VALUE_MAX_BYTES);
     struct jw w = jw_of(&text);
     int rc = 0;
     jw_object(&w);
     for (const struct json *m = object->first; m && rc == 0; m = m->next)
-        if (m->key.len == 0 || !str_eq(find_word(other_keys, m->key), m->key))
-            rc = write_member(r, s, other_keys, m, &w);
+        if (!is_read_elsewhere(r, in, m->key))
+            rc = write_member(r, in, m, &w);
     jw_end_object(&w);
     if (!value_take(value, &text) && rc == 0 && r->tree)
         return tree_refuse(r->tree, object, r->err, "more than %u bytes of settings", VALUE_MAX_BYTES);
@@ -246,33 +222,36 @@ static int read_object(const struct canonical_reader *r, const struct setting *s
     return rc;
 }
 
-int canonical_setting(const struct canonical_reader *r, const struct setting *setting,
-                      const struct json *node, char **value)
-{
-    if (setting->members)
-        return read_object(r, setting, "", node, value);
-    struct bld text = bld_of(VALUE_MAX_BYTES);
-    struct jw w = jw_of(&text);
-    bool is_valid = write_value(&w, setting, node) && value_take(value, &text);
-    bld_drop(&text);
-    return is_valid ? 0 : refuse_value(r, setting, node);
-}
-
 /* NOLINTEND(misc-no-recursion) */
 
-int canonical_settings(const struct canonical_reader *r, const struct setting *settings,
-                       const char *other_keys, const struct json *object, char **value)
+int canonical_settings(const struct canonical_reader *r, enum model_kind kind, const char *other_keys,
+                       const struct json *object, char **value)
 {
-    return read_object(r, &(struct setting){"this", SETTING_OBJECT, .members = settings}, other_keys, object,
-                       value);
+    return read_object(r, &(struct scope){kind, ROW_NONE, other_keys}, object, value);
 }
 
-char *canonical_minimal(enum section section, const char *value)
+int canonical_add_plain(const struct canonical_reader *r, enum model_kind kind, const struct json *object,
+                        char **value)
+{
+    for (const struct model_row *row = model_rows(kind); row; row = model_next(row)) {
+        const struct json *node = row->plain ? json_get(object, row->plain) : NULL;
+        char spelt[MODEL_TEXT_SIZE];
+        if (node && model_check_plain(row, text_of(node), spelt, r->err) != 0)
+            return tree_refuse(r->tree, node, r->err, "%s", r->err->text);
+        if (node && !value_add_row(value, row, str_of(spelt)))
+            return tree_refuse(r->tree, node, r->err,
+                               "%s sets %s a second time: give only one of the two names", row->plain,
+                               row->name);
+    }
+    return 0;
+}
+
+char *canonical_minimal(enum model_kind kind, const char *value)
 {
     struct json_doc *doc = value_parse(value);
     char *minimal = NULL;
-    (void)!canonical_settings(&(struct canonical_reader){.mode = CANONICAL_MINIMAL},
-                              schemas[section].settings, "", json_root(doc), &minimal);
+    (void)!canonical_settings(&(struct canonical_reader){.mode = CANONICAL_MINIMAL}, kind, "", json_root(doc),
+                              &minimal);
     json_free(doc);
     return minimal;
 }
@@ -281,8 +260,8 @@ int canonical_check_keys(const struct tree *tree, const struct json *object, con
                          struct err *err)
 {
     char *none = NULL;
-    int rc = canonical_settings(&(struct canonical_reader){CANONICAL_STRICT, tree, err}, &(struct setting){0},
-                                keys, object, &none);
+    struct canonical_reader r = {.mode = CANONICAL_STRICT, .tree = tree, .err = err};
+    int rc = canonical_settings(&r, MODEL_ROLE, keys, object, &none); /* A role has no rows. */
     free(none);
     return rc;
 }

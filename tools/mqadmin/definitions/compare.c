@@ -1,6 +1,6 @@
 /*
  * compare.c - gives each step the value that the file wants. A setting that an entry omits gets its default, but one
- * that schema.c does not know stays, such as the attribute with which a retirement pauses a topic.
+ * that files cannot have stays, such as the attribute with which a retirement pauses a topic.
  */
 #include "tools/mqadmin/definitions/compare.h"
 
@@ -22,7 +22,7 @@
 static void write_attributes(struct jw *w, const struct definition *d, const struct json *wanted,
                              const char *before)
 {
-    char *minimal = canonical_minimal(d->section, before);
+    char *minimal = canonical_minimal(section_forms[d->section].kind, before);
     struct json_doc *all = value_parse(before), *known = value_parse(minimal);
     jw_put_object(w, "attributes");
     for (const struct json *a = json_first(json_root(all), "attributes"); a; a = a->next) {
@@ -48,16 +48,21 @@ static struct json_doc *complete_settings(const struct definition *d, const char
     struct bld text = bld_of(PLAN_TEXT_MAX_BYTES);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    for (const struct setting *s = schemas[d->section].settings; s->key; s++) {
-        const struct json *wanted = json_get(json_root(given), s->key);
-        if (s->type == SETTING_ATTRIBUTES) {
+    for (const struct model_row *row = model_rows(section_forms[d->section].kind); row;
+         row = model_next(row)) {
+        if (row->parent)
+            continue;
+        const struct json *wanted = json_get(json_root(given), row->name);
+        char *usual = canonical_default(row);
+        if (row->type == MODEL_ATTRIBUTES) {
             write_attributes(&w, d, wanted, before);
-        } else if (wanted && strcmp(s->key, STATIC_KEY) != 0) {
-            jw_key(&w, s->key);
+        } else if (wanted && row->id != ROW_STATIC_QUEUES) {
+            jw_key(&w, row->name);
             jw_node(&w, wanted);
-        } else if (s->usual) {
-            value_put(&w, s->key, s->usual);
+        } else if (usual) {
+            value_put(&w, row->name, usual);
         }
+        free(usual);
     }
     jw_end_object(&w);
     char *value = NULL;
@@ -74,7 +79,8 @@ static int change_settings(struct step *s, const struct definition *d, struct er
         topics_change, groups_change, quotas_change, named_merge, named_merge};
     struct json_doc *settings = complete_settings(d, s->before);
     int rc = change[d->section](s, json_root(settings), err);
-    char *had = canonical_minimal(d->section, s->before), *gets = canonical_minimal(d->section, s->after);
+    char *had = canonical_minimal(section_forms[d->section].kind, s->before),
+         *gets = canonical_minimal(section_forms[d->section].kind, s->after);
     if (value_equal(had, gets))
         value_set(&s->after, s->before);
     free(had);

@@ -8,9 +8,6 @@
 #include "tools/mqadmin/definitions/canonical.h"
 #include "tools/mqadmin/definitions/yaml_export.h"
 
-static const struct setting rule_settings[] = {
-    {.key = "decision"}, {.key = "actions"}, {"sourceIps", .usual = "[]"}, {0}};
-
 static void write_value(struct bld *line, const char *value)
 {
     struct json_doc *doc = value_parse(value ? value : "\"none\"");
@@ -18,34 +15,39 @@ static void write_value(struct bld *line, const char *value)
     json_free(doc);
 }
 
-static void describe_setting(struct bld *line, const struct setting *s, const struct json *before,
+/* `usual` is the default as JSON, or NULL. */
+static void describe_setting(struct bld *line, const char *name, const char *usual, const struct json *before,
                              const struct json *after, bool is_new)
 {
     char *from = NULL, *to = NULL;
-    value_set_node(&from, json_get(before, s->key));
-    value_set_node(&to, json_get(after, s->key));
-    if (!value_equal(from ? from : s->usual, to ? to : s->usual)) {
-        bld_fmt(line, "%s%s: ", line->b ? ", " : "", s->key);
+    value_set_node(&from, before);
+    value_set_node(&to, after);
+    if (!value_equal(from ? from : usual, to ? to : usual)) {
+        bld_fmt(line, "%s%s: ", line->b ? ", " : "", name);
         if (!is_new) {
-            write_value(line, from ? from : s->usual);
+            write_value(line, from ? from : usual);
             bld_str(line, STR(" -> "));
         }
-        write_value(line, to ? to : s->usual);
+        write_value(line, to ? to : usual);
     }
     free(from);
     free(to);
 }
 
-static void describe(struct bld *line, const struct setting *settings, const char *from, const char *to)
+static void describe(struct bld *line, const struct step *s, const char *from, const char *to)
 {
+    static const char *const rule_keys[] = {"decision", "actions", "sourceIps", NULL};
     struct json_doc *before = value_parse(from), *after = value_parse(to);
-    for (const struct setting *s = settings; s->key && to; s++) {
-        if (s->type != SETTING_ATTRIBUTES)
-            describe_setting(line, s, json_root(before), json_root(after), !from);
-        else
-            for (const struct setting *a = s->members; a->key; a++)
-                describe_setting(line, a, json_get(json_root(before), s->key),
-                                 json_get(json_root(after), s->key), !from);
+    const struct json *had = json_root(before), *gets = json_root(after);
+    const struct model_row *row =
+        s->kind == &rule_kind ? NULL : model_rows(section_forms[steps_key(s).section].kind);
+    for (const char *const *key = rule_keys; *key && to && s->kind == &rule_kind; key++)
+        describe_setting(line, *key, key[1] ? NULL : "[]", json_get(had, *key), json_get(gets, *key), !from);
+    for (; row && to; row = model_next(row)) {
+        char *usual = canonical_default(row);
+        if (row->parent ? model_is_attribute(row) : row->type != MODEL_ATTRIBUTES)
+            describe_setting(line, row->name, usual, model_node(row, had), model_node(row, gets), !from);
+        free(usual);
     }
     json_free(before);
     json_free(after);
@@ -58,11 +60,12 @@ static void describe_step(struct bld *line, const struct step *s)
         bld_fmt(line, "%s",
                 key.rule + strlen(str_starts(str_of(key.rule), FIELD_RULE "Custom:") ? FIELD_RULE "Custom:"
                                                                                      : FIELD_RULE));
-        describe(line, rule_settings, s->before, s->after);
+        describe(line, s, s->before, s->after);
         return;
     }
-    char *from = canonical_minimal(key.section, s->before), *to = canonical_minimal(key.section, s->after);
-    describe(line, schemas[key.section].settings, from, to);
+    char *from = canonical_minimal(section_forms[key.section].kind, s->before),
+         *to = canonical_minimal(section_forms[key.section].kind, s->after);
+    describe(line, s, from, to);
     if (s->password && s->result != STEP_UNCHANGED)
         bld_fmt(line, "%sanother password", line->b ? ", " : "");
     free(from);

@@ -13,6 +13,17 @@
 #define RULE_KEYS    "resource, actions, decision, sourceIps, policyType"
 #define RULES_MAX    1000u /* Brokers take no more for one user or role. */
 
+#define LETTERS      " characters out of a-z A-Z 0-9 _ - % |"
+#define ACCOUNT_RULE "1 to 128 ASCII characters, without blanks and commas"
+
+const struct section_form section_forms[SECTIONS] = {
+    {MODEL_TOPIC, "topics", "topic", "name, brokers, settings", "1 to 127" LETTERS},
+    {MODEL_GROUP, "groups", "group", "name, brokers, settings", "1 to 120" LETTERS},
+    {MODEL_QUOTA, "quotas", "quota", "name, brokers, settings", "the form Topic:NAME or User:NAME"},
+    {MODEL_ROLE, "roles", "role", "name, brokers, rules", ACCOUNT_RULE},
+    {MODEL_USER, "users", "user", "name, brokers, rules, passwordFile, passwordEnv", ACCOUNT_RULE},
+};
+
 /* ---- rules ---- */
 
 const char *file_find_rule(const struct definition *d, const char *field)
@@ -67,9 +78,10 @@ static int add_settings(const struct canonical_reader *r, const struct json *nod
 {
     struct json_doc *had = value_parse(d->settings), *added = value_parse(more);
     int rc = 0;
-    for (const struct setting *s = schemas[d->section].settings; s->key && rc == 0; s++)
-        if (json_get(json_root(had), s->key) && json_get(json_root(added), s->key))
-            rc = tree_refuse(r->tree, node, r->err, "this sets %s a second time", s->key);
+    for (const struct model_row *row = model_rows(section_forms[d->section].kind); row && rc == 0;
+         row = model_next(row))
+        if (!row->parent && json_get(json_root(had), row->name) && json_get(json_root(added), row->name))
+            rc = tree_refuse(r->tree, node, r->err, "this sets %s a second time", row->name);
     if (rc == 0 && !value_set_merged(&d->settings, json_root(had), json_root(added)))
         rc = tree_refuse(r->tree, node, r->err, "more than %u bytes of settings", VALUE_MAX_BYTES);
     json_free(had);
@@ -85,27 +97,12 @@ static int read_nested(struct canonical_reader r, enum file_purpose purpose, str
         return 0;
     if (purpose == FILE_FOR_IMPORT && (json_get(nested, "groupName") || json_get(nested, "topicSysFlag")))
         r.mode = CANONICAL_EXPORTED;
+    r.takes_plain_names = false;
     char *value = NULL;
-    int rc = canonical_settings(&r, schemas[d->section].settings,
+    int rc = canonical_settings(&r, section_forms[d->section].kind,
                                 d->section == SECTION_GROUPS ? "groupName" : "", nested, &value);
     rc = rc != 0 ? rc : add_settings(&r, nested, value, d);
     free(value);
-    return rc;
-}
-
-static int read_queues(const struct canonical_reader *r, struct definition *d)
-{
-    const struct json *queues = json_get(d->node, "queues");
-    if (!queues)
-        return 0;
-    char *count = NULL, both[64];
-    int rc = canonical_setting(r, schema_find(schemas[SECTION_TOPICS].settings, STR("readQueueNums")), queues,
-                               &count);
-    if (rc == 0) {
-        snprintf(both, sizeof both, "{\"readQueueNums\":%s,\"writeQueueNums\":%s}", count, count);
-        rc = add_settings(r, queues, both, d);
-    }
-    free(count);
     return rc;
 }
 
@@ -128,7 +125,7 @@ static const char *find_conflict(const struct definition *d)
         return "give only one of passwordFile and passwordEnv";
     if (d->section != SECTION_QUOTAS)
         return NULL;
-    char *limits = canonical_minimal(d->section, d->settings);
+    char *limits = canonical_minimal(section_forms[d->section].kind, d->settings);
     bool has_none = value_equal(limits, "{}");
     free(limits);
     return has_none ? "a quota needs at least one limit above 0" : NULL;
@@ -137,18 +134,18 @@ static const char *find_conflict(const struct definition *d)
 static int read_entry(const struct definitions_file *f, enum file_purpose purpose, struct definition *d,
                       struct err *err)
 {
-    const struct schema *schema = &schemas[d->section];
+    const struct section_form *form = &section_forms[d->section];
     const struct json *name = json_get(d->node, "name"), *rules = json_get(d->node, "rules");
-    struct canonical_reader r = {CANONICAL_STRICT, f->tree, err};
+    struct canonical_reader r = {CANONICAL_STRICT, f->tree, err, .takes_plain_names = true};
     if (d->node->type != JSON_OBJECT)
-        return tree_refuse(f->tree, d->node, err, "a %s is written as \"- name: NAME\"", schema->noun);
-    if (canonical_settings(&r, schema->settings, schema->other_keys, d->node, &d->settings) != 0)
+        return tree_refuse(f->tree, d->node, err, "a %s is written as \"- name: NAME\"", form->noun);
+    if (canonical_settings(&r, form->kind, form->other_keys, d->node, &d->settings) != 0)
         return ERR_INVALID;
-    if (!name || (purpose == FILE_FOR_APPLY && !schema_is_name(d->section, name->text)))
-        return tree_refuse(f->tree, name ? name : d->node, err, "a %s needs a name of %s", schema->noun,
-                           schema->name_rule);
+    if (!name || (purpose == FILE_FOR_APPLY && !model_is_name(form->kind, name->text)))
+        return tree_refuse(f->tree, name ? name : d->node, err, "a %s needs a name of %s", form->noun,
+                           form->name_rule);
     d->name = mem_copy(name->text.p, name->text.len);
-    if (read_nested(r, purpose, d) != 0 || read_queues(&r, d) != 0 ||
+    if (read_nested(r, purpose, d) != 0 || canonical_add_plain(&r, form->kind, d->node, &d->settings) != 0 ||
         (rules && read_rules(f->tree, rules, d, err) != 0))
         return ERR_INVALID;
     const char *conflict = purpose == FILE_FOR_APPLY ? find_conflict(d) : NULL;
@@ -214,7 +211,7 @@ static int sort_and_check(struct definitions_file *f, struct err *err)
         for (const struct definition *other = &f->at[first]; other < d; other++)
             if ((size_t)(d - other) >= ROUTE_BROKERS_MAX || contradicts(d, other))
                 return tree_refuse(f->tree, d->node, err, "%s %s is already defined on line %u",
-                                   schemas[d->section].noun, d->name, tree_line(f->tree, other->node));
+                                   section_forms[d->section].noun, d->name, tree_line(f->tree, other->node));
     }
     return 0;
 }
@@ -224,13 +221,13 @@ static int sort_and_check(struct definitions_file *f, struct err *err)
 static int read_section(struct definitions_file *f, enum file_purpose purpose, enum section section,
                         struct err *err)
 {
-    const struct json *list = json_get(tree_root(f->tree), schemas[section].key);
+    const struct json *list = json_get(tree_root(f->tree), section_forms[section].key);
     f->has[section] = list != NULL;
     if (!list || (list->type == JSON_NULL && purpose == FILE_FOR_IMPORT))
         return 0;
     if (list->type != JSON_ARRAY)
         return tree_refuse(f->tree, list, err, "%s must be a list of \"- name: NAME\", or [] for none",
-                           schemas[section].key);
+                           section_forms[section].key);
     int rc = 0;
     for (const struct json *entry = list->first; entry && rc == 0; entry = entry->next) {
         f->at = mem_grow(f->at, f->count, &f->cap, sizeof *f->at);
@@ -283,7 +280,8 @@ void file_release(struct definitions_file *f)
 
 int file_blame(const struct definitions_file *f, const struct definition *d, struct err *err)
 {
-    return tree_refuse(f->tree, d->node, err, "%s %s: %s", schemas[d->section].noun, d->name, err->text);
+    return tree_refuse(f->tree, d->node, err, "%s %s: %s", section_forms[d->section].noun, d->name,
+                       err->text);
 }
 
 void file_write_json(const struct definitions_file *f, struct jw *w)
@@ -291,7 +289,7 @@ void file_write_json(const struct definitions_file *f, struct jw *w)
     uint32_t at = 0;
     jw_object(w);
     for (enum section section = 0; section < SECTION_ROLES; section++) {
-        jw_put_array(w, schemas[section].key);
+        jw_put_array(w, section_forms[section].key);
         for (; at < f->count && f->at[at].section == section; at++) {
             const struct json *brokers = json_get(f->at[at].node, "brokers");
             jw_object(w);

@@ -2,8 +2,17 @@
 #ifndef TOOLS_MQADMIN_DEFINITIONS_FILE_H
 #define TOOLS_MQADMIN_DEFINITIONS_FILE_H
 
-#include "tools/mqadmin/definitions/schema.h"
+#include "common/model/model.h"
 #include "tools/mqadmin/definitions/tree.h"
+
+enum section { SECTION_TOPICS, SECTION_GROUPS, SECTION_QUOTAS, SECTION_ROLES, SECTION_USERS, SECTIONS };
+
+extern const struct section_form {
+    enum model_kind kind;
+    const char *key, *noun;
+    const char *other_keys; /* An entry has these beside its settings, with ", " between them. */
+    const char *name_rule;
+} section_forms[SECTIONS];
 
 /* The field and the value of a step of admin/plans/accounts.h. */
 struct defined_rule {

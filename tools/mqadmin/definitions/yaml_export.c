@@ -79,21 +79,22 @@ static void write_line(struct bld *out, const char *indent, struct str key, cons
 
 static void write_settings(struct bld *out, enum section section, const char *value)
 {
-    char *minimal = canonical_minimal(section, value);
+    char *minimal = canonical_minimal(section_forms[section].kind, value);
     struct json_doc *doc = value_parse(minimal);
     int64_t queues = json_get_i64(json_root(doc), "readQueueNums", 0);
     bool has_one_count = queues == json_get_i64(json_root(doc), "writeQueueNums", -1);
     if (has_one_count)
         bld_fmt(out, "    queues: %" PRId64 "\n", queues);
-    for (const struct setting *s = schemas[section].settings; s->key; s++) {
-        const struct json *node = json_get(json_root(doc), s->key);
-        if (!node || strcmp(s->key, STATIC_KEY) == 0 || (has_one_count && strstr(s->key, "QueueNums")))
+    for (const struct model_row *row = model_rows(section_forms[section].kind); row; row = model_next(row)) {
+        const struct json *node = row->parent ? NULL : json_get(json_root(doc), row->name);
+        if (!node || row->id == ROW_STATIC_QUEUES ||
+            (has_one_count && (row->id == ROW_READ_QUEUES || row->id == ROW_WRITE_QUEUES)))
             continue;
         if (node->type != JSON_OBJECT) {
             write_line(out, "    ", node->key, node);
             continue;
         }
-        bld_fmt(out, "    %s:\n", s->key);
+        bld_fmt(out, "    %s:\n", row->name);
         for (const struct json *m = node->first; m; m = m->next)
             write_line(out, "      ", m->key, m);
     }
@@ -202,7 +203,7 @@ void yaml_export(const struct plan *p, enum section end, struct bld *out)
         bld_str(out, STR("\n"));
         if (section == SECTION_USERS)
             bld_str(out, STR("# A user without passwordFile or passwordEnv keeps its password.\n"));
-        bld_fmt(out, "%s:%s\n", schemas[section].key, is_in_section(p, at, section) ? "" : " []");
+        bld_fmt(out, "%s:%s\n", section_forms[section].key, is_in_section(p, at, section) ? "" : " []");
         while (is_in_section(p, at, section))
             at = write_name(out, p, at, group_count);
     }

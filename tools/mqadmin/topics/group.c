@@ -13,35 +13,28 @@
 
 /* ---- updateSubGroup ---- */
 
-/* Members of RocketMQ's SubscriptionGroupConfig, with the defaults of its mqadmin. */
+/* Members of RocketMQ's SubscriptionGroupConfig. Its mqadmin turns two switches off that its brokers turn on. */
 static const struct member {
     char letter;
-    const char *key;
-    enum json_type type;
-    int64_t def;
+    enum model_id row;
+    bool is_off;
 } members[] = {
-    {'s', "consumeEnable", JSON_BOOL, true},
-    {'m', "consumeFromMinEnable", JSON_BOOL, false},
-    {'d', "consumeBroadcastEnable", JSON_BOOL, false},
-    {'o', "consumeMessageOrderly", JSON_BOOL, false},
-    {'q', "retryQueueNums", JSON_NUMBER, 1},
-    {'r', "retryMaxTimes", JSON_NUMBER, 16},
-    {'i', "brokerId", JSON_NUMBER, 0},
-    {'w', "whichBrokerWhenConsumeSlowly", JSON_NUMBER, 1},
-    {'a', "notifyConsumerIdsChangedEnable", JSON_BOOL, true},
+    {'s', ROW_CONSUME, false},   {'m', ROW_CONSUME_FROM_MIN, true},  {'d', ROW_BROADCAST, true},
+    {'o', ROW_ORDERLY, false},   {'q', ROW_RETRY_QUEUES, false},     {'r', ROW_RETRIES, false},
+    {'i', ROW_BROKER_ID, false}, {'w', ROW_BROKER_WHEN_SLOW, false}, {'a', ROW_NOTIFY_MEMBERS, false},
 };
 
 static int put_member(const struct admin *a, const struct member *m, struct jw *w, struct err *err)
 {
-    jw_key(w, m->key);
-    if (m->type == JSON_BOOL) {
+    jw_key(w, model_name(m->row));
+    if (model_row(m->row)->type == MODEL_SWITCH) {
         bool yes;
-        int rc = admin_bool(a, m->letter, m->def, &yes, err);
+        int rc = admin_bool(a, m->letter, !m->is_off && model_get_bool(NULL, m->row), &yes, err);
         jw_bool(w, yes);
         return rc;
     }
     int64_t number;
-    int rc = admin_number(a, m->letter, m->def, 0, INT32_MAX, &number, err);
+    int rc = admin_number(a, m->letter, model_get_i64(NULL, m->row), 0, INT32_MAX, &number, err);
     jw_i64(w, number);
     return rc;
 }
@@ -51,7 +44,7 @@ static int put_policy(const char *text, struct jw *w, struct err *err)
     struct json_doc *doc;
     int rc = json_parse(str_of(text), POLICY_NODES_MAX, &doc, err);
     if (rc == 0 && json_root(doc)->type == JSON_OBJECT)
-        admin_put_node(w, "groupRetryPolicy", json_root(doc));
+        admin_put_node(w, model_name(ROW_RETRY_POLICY), json_root(doc));
     else
         rc = err_set(err, ERR_INVALID, "-p %s: a JSON object is wanted", text);
     json_free(doc);

@@ -6,7 +6,6 @@
 
 #include "admin/operations.h"
 #include "admin/plans/direct.h"
-#include "admin/plans/reserve_spelling.h"
 #include "admin/plans/topics.h"
 #include "admin/queue_order.h"
 #include "admin/resize.h"
@@ -29,7 +28,7 @@ static int read_config(const struct admin *a, struct topic_config *t, struct err
     int rc = admin_number(a, 'r', TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->read_queues, err);
     rc =
         rc != 0 ? rc : admin_number(a, 'w', TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->write_queues, err);
-    rc = rc != 0 ? rc : admin_number(a, 'p', TOPIC_PERM_DEFAULT, 0, TOPIC_PERM_ALL, &t->perm, err);
+    rc = rc != 0 ? rc : admin_number(a, 'p', model_get_i64(NULL, ROW_PERM), 0, TOPIC_PERM_ALL, &t->perm, err);
     rc = rc != 0 ? rc : admin_bool(a, 'o', false, &t->order, err);
     rc = rc != 0 ? rc : admin_bool(a, 'u', false, &unit, err);
     rc = rc != 0 ? rc : admin_bool(a, 's', false, &unit_sub, err);
@@ -57,11 +56,11 @@ static void put_attributes(struct str list, struct jw *w)
 {
     struct bld spelt = bld_of(ADMIN_BODY_MAX);
     while (list.len > 0) {
-        char text[RESERVE_TEXT_SIZE];
+        char text[MODEL_TEXT_SIZE];
         struct str item = str_cut(&list, ','), value = item;
-        if (str_is(str_cut(&value, '='), "+reserve.time")) {
-            bld_str(&spelt, STR("+reserve.time="));
-            item = reserve_time_spell(value, text);
+        if (str_is(str_cut(&value, '='), "+" ATTR_RESERVE_TIME)) {
+            bld_str(&spelt, STR("+" ATTR_RESERVE_TIME "="));
+            item = model_respell(model_row(ROW_RESERVE_TIME), value, text);
         }
         bld_fmt(&spelt, "%.*s%s", (int)item.len, item.p, list.len > 0 ? "," : "");
     }

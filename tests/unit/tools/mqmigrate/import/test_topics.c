@@ -44,8 +44,8 @@ START_TEST(test_a_definition_removes_the_attributes_that_it_lacks)
         group.last_body,
         quoted(
             "{'topicConfigList':[{'topicName':'T','readQueueNums':1,'writeQueueNums':2,'perm':6,'order':true,"
-            "'attributes':{'-queue.type':'','-cleanup.policy':'','+message.type':'FIFO',"
-            "'-reserve.time':'','-lite.topic.expiration':''}}]}"));
+            "'attributes':{'+message.type':'FIFO','-cleanup.policy':'','-reserve.time':'',"
+            "'-queue.type':'','-lite.topic.expiration':''}}]}"));
     set_row(&rocketmq.topics, "T",
             "{topicName:'T',readQueueNums:1,writeQueueNums:2,perm:6,order:false,attributes:{'message.type':'"
             "FIFO'}}");
