@@ -234,7 +234,7 @@ def an_allow_rule_is_never_without_its_deny_rule(root):
         names = {"Topic:pay*": "Allow", "Topic:payroll": "Deny"}
         return [{name for resource, name in names.items() if resource in str(request)} for request in requests.values()]
 
-    wanted = [{"Deny", "Allow"}, {"Allow"}, {"Deny"}, {"Deny", "Allow"}]  # One request is one log entry.
+    wanted = [{"Deny", "Allow"}, {"Allow"}, {"Deny"}, {"Deny"}, {"Allow"}]  # One request is one log entry.
     until(lambda: len(changed_rules()) >= len(wanted), "the changes are audited")
     assert changed_rules() == wanted
 
