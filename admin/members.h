@@ -8,6 +8,7 @@ struct cluster_member {
     struct route_broker group; /* It has no replicas if no nameserver lists it. */
     uint32_t catalogue;        /* Members that share one have the same number. */
     bool is_absent, is_retiring;
+    bool has_confirmed; /* It has said itself that it is being retired. */
 };
 
 struct cluster_members {

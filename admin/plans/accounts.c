@@ -266,6 +266,16 @@ static int parse_rule(const struct json *entry, struct str policy, struct rule *
                                       : rc;
 }
 
+const struct rule *accounts_rule_of(const char *value, struct rule *out)
+{
+    struct json_doc *doc = value_parse(value);
+    struct err ignored;
+    *out = (struct rule){0};
+    int rc = parse_rule(json_root(doc), json_get_str(json_root(doc), "policyType"), out, &ignored);
+    json_free(doc);
+    return value && rc == 0 ? out : NULL;
+}
+
 static int set_rule_value(char **value, const struct json *entry, struct str policy, struct err *err)
 {
     struct rule r = {0};

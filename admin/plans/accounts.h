@@ -29,6 +29,9 @@ int accounts_change_user(struct step *s, const struct json *settings, struct str
 /* Sets `after`. The step must be new, or one for the same policy type and resource. Its named.at[0] is then the
  * catalogue's field, such as "rule:Custom:Topic:orders". */
 int accounts_set_rule(struct step *s, const struct json *rule, struct err *err) MUSTCHECK;
+struct rule;
+/* Parses the value of a rule's step into *out and returns that, or NULL if there is none. */
+const struct rule *accounts_rule_of(const char *value, struct rule *out);
 /* Adds a step with its `before` for each user and each rule of a running broker group. */
 int accounts_gather(struct plan *p, const char *broker, struct err *err) MUSTCHECK;
 

@@ -14,25 +14,9 @@
 
 /* ---- policies ---- */
 
-struct str deletion_reserve_time(const struct json *attributes)
-{
-    struct str value = json_get_str(attributes, "reserve.time");
-    return value.len > 0 ? value : STR("-1");
-}
-
 bool deletion_has_policy(const struct json *attributes)
 {
     return reserve_kept_minutes_of(attributes) != RESERVE_DEFAULT;
-}
-
-bool deletion_may_shorten(const struct json *before, const struct json *after)
-{
-    return deletion_minutes_may_shorten(reserve_kept_minutes_of(before), reserve_kept_minutes_of(after));
-}
-
-bool deletion_minutes_may_shorten(int64_t from, int64_t to)
-{
-    return to != from && to != RESERVE_FOREVER && (from == RESERVE_DEFAULT || to < from);
 }
 
 /* ---- asking ---- */

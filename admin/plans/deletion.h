@@ -38,15 +38,8 @@ void deletion_assume(struct deletion *d, int64_t stored);
 /* Sets the step's `deletions` and `messages` from these answers. */
 void deletion_record(struct step *s, const struct deletion *list, uint32_t count);
 
-/* These take the attributes of a topic, which may be NULL. */
-
-/* Returns "-1" if there is none. */
-struct str deletion_reserve_time(const struct json *attributes);
-/* Returns true if the topic keeps consumed messages on purpose: it has a reserve.time, or is compacted. */
+/* Returns true if the topic keeps consumed messages on purpose: it has a reserve.time, or is compacted.
+ * `attributes` may be NULL. */
 bool deletion_has_policy(const struct json *attributes);
-/* Returns true if messages may expire sooner with `after`. The broker's default may be any time. */
-bool deletion_may_shorten(const struct json *before, const struct json *after);
-/* The same for two times of common/protocol/reserve_time.h. */
-bool deletion_minutes_may_shorten(int64_t from, int64_t to);
 
 #endif

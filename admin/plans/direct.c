@@ -169,7 +169,8 @@ static int check_attributes_create(struct plan *p, const struct step *s, bool *c
 {
     const struct route_broker *target = p->context.target;
     struct route *route = NULL;
-    int rc = s->is_before_unknown || target->name[0] ? load_route(p, s->topic, &route, err) : ERR_NO_ROUTE;
+    bool must_ask = s->is_before_unknown || (target->name[0] && plan_may_be_elsewhere(p, s, false));
+    int rc = must_ask ? load_route(p, s->topic, &route, err) : ERR_NO_ROUTE;
     bool may_be_here = rc != 0 && rc != ERR_NO_ROUTE, is_elsewhere = fields_count_absent_holders(p, s) > 0;
     for (uint32_t i = 0; rc == 0 && i < route->broker_count; i++) {
         const struct route_broker *b = &route->brokers[i];
@@ -225,9 +226,9 @@ static int change_topic(struct plan *p, struct step *s, const struct json *confi
     return rc;
 }
 
-static int64_t count_static_queues(const struct plan *p, const struct step *s)
+static int64_t count_static_queues(struct plan *p, const struct step *s)
 {
-    return s->before ? topics_static_queues(s->before) : topic_effects_static_queues(p, s->topic);
+    return s->before ? topics_static_queues(s->before) : topic_effects_static_queues(p, s);
 }
 
 int preview_direct_topic(struct plan *p, struct err *err)
@@ -386,7 +387,11 @@ static int write_mode(struct plan *p, struct step *s, uint32_t count, struct err
     (void)count;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, SET_MESSAGE_REQUEST_MODE, 0, false);
-    return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
+    struct answer answer;
+    int rc = site_ask_group(p->context.site, p->context.target, &q, str_of(s->after), &answer, err);
+    if (rc == 0)
+        answer_release(&answer);
+    return rc;
 }
 
 int preview_direct_mode(struct plan *p, struct err *err)
@@ -400,5 +405,8 @@ int preview_direct_mode(struct plan *p, struct err *err)
     snprintf(object, sizeof object, OBJECT_TOPIC "%.*s", (int)topic.len, topic.p);
     struct step *s = add_step(p, &kind, str_of(object));
     share_names_add(&s->named, FIELD_MODE, json_get_str(p->args, "consumerGroup"));
-    return value_set_node(&s->after, p->args) ? 0 : err_set(err, ERR_INVALID, "the names are too long");
+    struct bld body = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&body);
+    jw_node(&w, p->args);
+    return value_take(&s->after, &body) ? 0 : err_set(err, ERR_INVALID, "the names are too long");
 }

@@ -1,13 +1,13 @@
-/* equalize.c - turns a group's list of differences into changes, judges their effects, and shares them. */
+/* equalize.c - turns a group's list of differences into changes, and those into the steps of a plan. */
 #include "admin/plans/equalize.h"
 
 #include "admin/catalogue_status.h"
-#include "admin/plans/deletion.h"
+#include "admin/plans/effects.h"
+#include "admin/plans/named.h"
+#include "admin/plans/topic_effects.h"
 #include "admin/retention.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
-#include "common/protocol/lite.h"
-#include "common/protocol/reserve_time.h"
 
 /* They are shared in this order, because a user without its roles is disabled. */
 static const char *const kinds[] = {"Role:", "User:", OBJECT_QUOTA, OBJECT_GROUP, OBJECT_TOPIC};
@@ -64,11 +64,6 @@ static int ask_source(struct equalization *e, struct err *err)
 
 /* ---- topics ---- */
 
-static struct str reserve_time_of(struct str value)
-{
-    return str_is(value, VALUE_UNSET) ? STR("-1") : value;
-}
-
 /* Returns why the member cannot be given this reserve.time, or NULL. */
 static const char *retention_obstacle(struct equalization *e, const struct equalize_change *c)
 {
@@ -77,52 +72,54 @@ static const char *retention_obstacle(struct equalization *e, const struct equal
     struct err ignored;
     char member[ROUTE_NAME_MAX];
     remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
-    if (!str_copy(c->member, member, sizeof member) ||
-        plan_ask_json(e->plan, member, &q, STR(""), &info, &ignored) != 0)
-        return "a group does not answer, so its messages cannot be counted";
-    bool has_archive = json_get(json_get(json_root(info), "table"), "archiveUrl") != NULL;
-    json_free(info);
-    return has_archive || str_is(c->after, VALUE_UNSET) ? NULL : "a group has no archive";
-}
-
-static int judge_retention(struct equalization *e, struct equalize_change *c, struct err *err)
-{
-    static const struct step_kind kind = {.name = "retention"};
-    struct deletion d = {
-        .topic = c->object, .cause = DELETION_RETENTION, .reserve_time = reserve_time_of(c->after)};
-    int64_t before = topic_reserve_minutes(reserve_time_of(c->before));
-    if (!deletion_minutes_may_shorten(before, topic_reserve_minutes(d.reserve_time)))
-        return 0;
-    char member[ROUTE_NAME_MAX];
-    ENSURE(str_copy(c->member, member, sizeof member));
-    (void)str_cut(&d.topic, ':');
-    d.has_policy = before != RESERVE_DEFAULT;
-    int rc = deletion_ask(e->plan, member, &d, 1, err);
-    deletion_record(plan_add(e->plan, &kind, member, d.topic, STR("")), &d, 1);
-    free(d.readers);
-    c->effect = EQUALIZE_SHORTENS;
-    e->discards |= d.messages != 0;
-    return rc;
-}
-
-static int judge_topic(struct equalization *e, struct equalize_change *c, struct err *err)
-{
-    int64_t before, after;
-    if (str_is(c->setting, FIELD_RESERVE_TIME))
-        return judge_retention(e, c, err);
-    if (!str_to_i64(c->before, &before) || !str_to_i64(c->after, &after))
-        return 0;
-    if (str_is(c->setting, FIELD_PERM) && (before & ~after & PERM_READ))
-        c->remark = "its messages can no longer be read";
-    else if (str_is(c->setting, FIELD_PERM) && ((before ^ after) & PERM_WRITE))
-        c->remark = "keys may move to other queues";
-    if (str_is(c->setting, FIELD_ATTRIBUTE ATTR_LITE_EXPIRATION) && after > 0 &&
-        (before <= 0 || after < before)) {
-        c->effect = EQUALIZE_SHORTENS;
-        c->remark = "the lite topics that expire are not counted";
-        e->discards = true;
+    (void)str_copy(c->member, member, sizeof member);
+    if (!share_names_has(&e->answering, member)) {
+        if (plan_ask_json(e->plan, member, &q, STR(""), &info, &ignored) != 0)
+            return "a group does not answer, so its messages cannot be counted";
+        share_names_add(&e->answering, member, STR(""));
+        if (json_get(json_get(json_root(info), "table"), "archiveUrl"))
+            share_names_add(&e->archiving, member, STR(""));
+        json_free(info);
     }
-    return 0;
+    return share_names_has(&e->archiving, member) || str_is(c->after, VALUE_UNSET) ? NULL
+                                                                                   : "a group has no archive";
+}
+
+/* Makes the value of a topic that has only this setting. */
+static void set_value(char **value, const struct model_row *row, struct str text)
+{
+    char *member = NULL;
+    value_set_text(&member, str_is(text, VALUE_UNSET) ? str_of(row->usual) : text);
+    value_set_member(value, str_of(row->name), member);
+    if (row->parent) {
+        value_set(&member, *value);
+        value_set(value, NULL);
+        value_set_member(value, str_of(model_name(row->parent)), member);
+    }
+    free(member);
+}
+
+/* The step is never written. It is there to be counted and judged like any other change of a topic. */
+static void add_topic_step(struct equalization *e, struct equalize_change *c, const struct model_row *row)
+{
+    static const struct step_kind kind = {.name = "topic"};
+    char member[ROUTE_NAME_MAX];
+    struct str topic = c->object;
+    ENSURE(str_copy(c->member, member, sizeof member));
+    (void)str_cut(&topic, ':');
+    struct step *s = plan_add(e->plan, &kind, member, topic, STR(""));
+    s->result = STEP_UNCHANGED;
+    set_value(&s->before, row, c->before);
+    set_value(&s->after, row, c->after);
+    unsigned effects = effects_of(e->plan, s);
+    c->effect = effects & EFFECT_LOSES_MESSAGES ? EQUALIZE_SHORTENS : c->effect;
+    if (row->id == ROW_PERM &&
+        value_member(s->before, row->name) & ~value_member(s->after, row->name) & PERM_READ)
+        c->remark = "its messages can no longer be read";
+    else if (effects & EFFECT_MOVES_KEYS)
+        c->remark = "keys may move to other queues";
+    else if (effects & EFFECT_DISCARDS)
+        c->remark = "the lite topics that expire are not counted";
 }
 
 /* ---- the plan ---- */
@@ -162,92 +159,88 @@ static void add_changes(struct equalization *e, const struct json *row, const st
 }
 
 /* A setting is shared with all members or with none. */
-static int plan_setting(struct equalization *e, const struct json *row, struct err *err)
+static void plan_setting(struct equalization *e, const struct json *row)
 {
     const struct json *own = value_on(row, e->source->name);
     struct str setting = json_get_str(row, "setting");
     const char *obstacle = own ? NULL : "the source does not have it";
     uint32_t first = e->count;
     add_changes(e, row, own);
-    if (str_is(setting, SETTING_STATIC) || str_is(setting, SETTING_CLEANUP_POLICY))
+    bool is_topic = str_starts(json_get_str(row, "object"), OBJECT_TOPIC);
+    const struct model_row *known = is_topic ? model_find_field(MODEL_TOPIC, setting) : NULL;
+    if (str_is(setting, SETTING_STATIC) || (known && known->flags & MODEL_FIXED))
         obstacle = "it is set when a topic is created";
     if (str_is(json_get_str(row, "object"), OBJECT_RETENTION))
         obstacle = "change it with updateBrokerConfig, or in broker.conf";
-    for (uint32_t i = first; i < e->count && !obstacle && str_is(setting, FIELD_RESERVE_TIME); i++)
+    for (uint32_t i = first; i < e->count && !obstacle && known && known->flags & MODEL_NEEDS_ARCHIVE; i++)
         obstacle = retention_obstacle(e, &e->changes[i]);
-    int rc = 0;
-    for (uint32_t i = first; i < e->count && rc == 0; i++) {
+    for (uint32_t i = first; i < e->count; i++) {
         struct equalize_change *c = &e->changes[i];
         if (obstacle) {
             c->effect = EQUALIZE_STAYS;
             c->remark = obstacle;
-        } else if (str_starts(c->object, OBJECT_TOPIC)) {
-            rc = judge_topic(e, c, err);
+        } else if (known) {
+            add_topic_step(e, c, known);
         }
     }
-    return rc;
 }
 
-int equalize_plan(const struct plan_context *context, struct str args, struct equalization *out,
-                  struct err *err)
+static int write_shares(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    *out = (struct equalization){0};
-    int rc = plan_make(context, check_arguments, args, &out->plan, err);
-    rc = rc != 0 ? rc : ask_source(out, err);
-    for (const struct json *row = site_first(out->differences, "differences"); row && rc == 0;
-         row = row->next) {
-        const struct equalize_change *last = out->count > 0 ? &out->changes[out->count - 1] : NULL;
-        struct str object = json_get_str(row, "object");
-        bool is_deleted = last && deletes_object(last) && str_eq(last->object, object);
-        if (!is_deleted && is_selected(out->plan, object) &&
-            !str_is(json_get_str(row, "setting"), SETTING_DISABLED))
-            rc = plan_setting(out, row, err);
-    }
-    return rc;
-}
-
-/* ---- applying ---- */
-
-/* Of a topic only the named settings are shared, and so never its existence or its queues. */
-static uint32_t list_objects(const struct equalization *e, const char *kind, bool deletes,
-                             struct share_object *list)
-{
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < e->count; i++) {
-        const struct equalize_change *c = &e->changes[i];
-        bool is_topic = str_starts(c->object, OBJECT_TOPIC);
-        if (c->effect == EQUALIZE_STAYS || !str_starts(c->object, kind) || deletes_object(c) != deletes ||
-            (is_topic && deletes))
-            continue;
-        if (count == 0 || !str_is(c->object, list[count - 1].name))
-            list[count++] = (struct share_object){.prefix = "", .name = mem_copy(c->object.p, c->object.len)};
-        if (!deletes)
-            share_names_add(&list[count - 1].fields, "", is_topic ? c->setting : STR("*"));
-    }
-    return count;
-}
-
-int equalize_apply(const struct equalization *e, struct share_names *following, struct err *err)
-{
-    struct share_object *list = mem_new(e->count, sizeof *list);
-    uint32_t count = 0;
-    for (size_t i = 0; i < KINDS; i++)
-        count += list_objects(e, kinds[i], false, list + count);
-    /* Deletions come last, because a group keeps its last Super user. */
-    for (size_t i = KINDS; i > 0; i--)
-        count += list_objects(e, kinds[i - 1], true, list + count);
-    int rc = share_send(e->plan->context.site, e->source, list, count, following, err);
-    for (uint32_t i = 0; i < count; i++) {
-        free((char *)list[i].name);
-        share_names_clear(&list[i].fields);
-    }
+    struct share_object *list = mem_new(count, sizeof *list);
+    for (uint32_t i = 0; i < count; i++)
+        list[i] = (struct share_object){"", run[i].subject, run[i].named};
+    int rc =
+        share_send(p->context.site, route_find(p->cluster, run->broker), list, count, &p->following, err);
     free(list);
     return rc;
 }
 
+/* Of a topic only the named settings are shared, and so never its existence or its queues. */
+static void add_shares(const struct equalization *e, const char *prefix, bool deletes)
+{
+    static const struct step_kind kind = {
+        .name = "share", .of_subjects = true, .run_max = UINT32_MAX, .write = write_shares};
+    struct step *s = NULL;
+    for (uint32_t i = 0; i < e->count; i++) {
+        const struct equalize_change *c = &e->changes[i];
+        bool is_topic = str_starts(c->object, OBJECT_TOPIC);
+        if (c->effect == EQUALIZE_STAYS || !str_starts(c->object, prefix) || deletes_object(c) != deletes ||
+            (is_topic && deletes))
+            continue;
+        if (!s || !str_is(c->object, s->subject))
+            s = named_add_one(e->plan, &kind, e->source->name, c->object);
+        if (!deletes)
+            share_names_add(&s->named, "", is_topic ? c->setting : STR("*"));
+    }
+}
+
+int preview_equalize(struct plan *p, struct err *err)
+{
+    struct equalization *e = p->context.arg;
+    e->plan = p;
+    int rc = check_arguments(p, err);
+    rc = rc != 0 ? rc : ask_source(e, err);
+    for (const struct json *row = site_first(e->differences, "differences"); row && rc == 0;
+         row = row->next) {
+        const struct equalize_change *last = e->count > 0 ? &e->changes[e->count - 1] : NULL;
+        struct str object = json_get_str(row, "object");
+        bool is_deleted = last && deletes_object(last) && str_eq(last->object, object);
+        if (!is_deleted && is_selected(p, object) && !str_is(json_get_str(row, "setting"), SETTING_DISABLED))
+            plan_setting(e, row);
+    }
+    for (size_t i = 0; i < KINDS; i++)
+        add_shares(e, kinds[i], false);
+    /* Deletions come last, because a group keeps its last Super user. */
+    for (size_t i = KINDS; i > 0; i--)
+        add_shares(e, kinds[i - 1], true);
+    return rc != 0 ? rc : topic_effects_count(p, err);
+}
+
 void equalize_release(struct equalization *e)
 {
-    plan_free(e->plan);
+    share_names_clear(&e->answering);
+    share_names_clear(&e->archiving);
     json_free(e->status);
     json_free(e->differences);
     free(e->changes);

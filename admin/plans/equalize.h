@@ -26,20 +26,17 @@ struct equalize_change {
 };
 
 struct equalization {
-    struct plan *plan; /* It has a step for each shorter retention, with the messages that would expire. */
+    struct plan *plan; /* It is lent, and so is `source`. */
     const struct route_broker *source;
     struct json_doc *status, *differences;
     struct equalize_change *changes; /* Those of one object are adjacent. */
     uint32_t count, cap;
-    bool discards; /* Stored messages would expire, or cannot be counted. */
+    struct share_names answering, archiving; /* Members that were asked for an archive, and that have one. */
 };
 
-/* `args` is {"from": GROUP, "names": ["Topic:T", "User:*"]}. Without names it takes all objects. Nothing is changed.
- * Release *out in any case. */
-int equalize_plan(const struct plan_context *context, struct str args, struct equalization *out,
-                  struct err *err) MUSTCHECK;
-/* Adds the members that will get the changes later to `following`. */
-int equalize_apply(const struct equalization *e, struct share_names *following, struct err *err) MUSTCHECK;
+/* The arguments are {"from": GROUP, "names": ["Topic:T", "User:*"]}. Without names it takes all objects. It fills the
+ * zeroed struct equalization in context.arg, which is to be released in any case. */
+plan_preview preview_equalize;
 void equalize_release(struct equalization *e);
 
 #endif

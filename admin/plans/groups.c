@@ -13,7 +13,7 @@
 #include "common/text/nearest.h"
 
 #define GROUP_NAME_BYTES 120u
-#define GROUPS_AT_ONCE   UINT32_MAX /* Each run reads the whole list, so there is one for each broker group. */
+#define GROUPS_AT_ONCE   1000u /* Limits the groups in one request. */
 
 /* Returns the settings of a group that its first consumer creates. The caller frees them. */
 static struct json_doc *default_settings(void)
@@ -53,16 +53,27 @@ static int read_one_group(struct plan *p, struct step *s, struct err *err)
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* From the list of all: asked for one group, RocketMQ makes it. */
+static int read_each_group(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        rc = read_one_group(p, &run[i], err);
+    return rc;
+}
+
+/* Asked for one group, RocketMQ makes it. The list of all needs a key that may list all. */
 static int read_groups(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
     if (run->is_absent)
         return fields_read(p->context.site, p->context.members, run, count, err);
     int rc = 0;
-    if (p->context.target && count == 1 && is_ours(p, run->broker, &rc, err))
-        return read_one_group(p, run, err);
+    bool may_ask_each = is_ours(p, run->broker, &rc, err);
+    if (may_ask_each && count < PLAN_LISTED_MIN)
+        return read_each_group(p, run, count, err);
     struct json_doc *doc = NULL;
     rc = rc != 0 ? rc : plan_ask_list(p, run->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
+    if (rc != 0 && may_ask_each && asker_was_denied(p->context.site.asker))
+        return read_each_group(p, run, count, err);
     struct member_index groups = member_index_of(site_first(doc, "subscriptionGroupTable"));
     for (struct step *s = run; s < run + count && rc == 0; s++)
         if (!value_set_node(&s->now, member_index_get(&groups, s->group)))
@@ -119,12 +130,56 @@ static void write_config(struct bld *body, const struct plan *p, const struct st
     json_free(after);
 }
 
+/* Sends these steps in one request. They all delete their groups, or none does. */
+static int send_list(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON,
+                     run->after ? UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST : DELETE_SUBSCRIPTION_GROUP_LIST,
+                     0, false);
+    struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
+    bld_fmt(&body, "{\"cleanOffset\":%s,\"%s\":[", p->drops_offsets ? "true" : "false",
+            run->after ? "groupConfigList" : "groupNameList");
+    for (const struct step *s = run; s < run + count; s++) {
+        struct jw w = jw_of(&body);
+        if (s->after)
+            write_config(&body, p, s, false);
+        else
+            jw_cstr(&w, s->group);
+        bld_str(&body, s + 1 < run + count ? STR(",") : STR("]}"));
+    }
+    int rc = body.full ? ERR_UNSUPPORTED : plan_tell(p, run->broker, &q, value_text(&body), NULL, err);
+    bld_drop(&body);
+    for (uint32_t i = 0; i < count && rc == 0; i++)
+        run[i].result = STEP_DONE;
+    /* A broker with access control may deny a request because it does not know it. */
+    return rc == ERR_INVALID && asker_was_denied(p->context.site.asker) ? ERR_UNSUPPORTED : rc;
+}
+
+/* ERR_UNSUPPORTED has the steps that are still planned written one by one, as RocketMQ's always are. */
+static int write_lists(struct plan *p, struct step *run, uint32_t count, struct err *err)
+{
+    int rc = 0;
+    if (count < PLAN_LISTED_MIN || !is_ours(p, run->broker, &rc, err))
+        return ERR_UNSUPPORTED;
+    struct step *end = run;
+    for (struct step *first = run; first < run + count && rc == 0; first = end) {
+        while (end < run + count && end < first + GROUPS_AT_ONCE && end->result == first->result &&
+               !end->after == !first->after)
+            end++;
+        rc = first->result == STEP_PLANNED ? send_list(p, first, (uint32_t)(end - first), err) : 0;
+    }
+    if (rc != ERR_UNSUPPORTED)
+        plan_stop_at(end, run + count);
+    return rc;
+}
+
 /* Where they can, offsets go by steps of their own: those can be undone. But without cleanOffset, RocketMQ 5.5
  * makes the group again while it deletes it, with the default settings. */
 static int write_group(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     if (count > 1)
-        return ERR_UNSUPPORTED;
+        return write_lists(p, s, count, err);
     struct remoting_out q;
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     int rc = 0;
@@ -141,7 +196,7 @@ static int write_group(struct plan *p, struct step *s, uint32_t count, struct er
 }
 
 const struct step_kind group_kind = {.name = "group",
-                                     .run_max = GROUPS_AT_ONCE,
+                                     .run_max = UINT32_MAX,
                                      .is_object = true,
                                      .prefix = OBJECT_GROUP,
                                      .read = read_groups,

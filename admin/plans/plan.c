@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/listing.h"
+#include "admin/plans/topic_lists.h"
 #include "common/base/mem.h"
 #include "common/text/secret.h"
 
@@ -116,7 +117,7 @@ struct plan_sums plan_sums(const struct plan *p)
     return sums;
 }
 
-/* ---- absent members ---- */
+/* ---- other broker groups ---- */
 
 void plan_load_members(struct plan *p)
 {
@@ -143,6 +144,15 @@ bool plan_is_absent(const struct plan *p, const char *broker)
 {
     const struct cluster_member *member = members_find(p->context.members, str_of(broker));
     return member && member->is_absent;
+}
+
+bool plan_may_be_elsewhere(struct plan *p, const struct step *s, bool as_static)
+{
+    if (p->count < PLAN_LISTED_MIN)
+        return true;
+    if (!p->topic_lists)
+        p->topic_lists = topic_lists_new(p->context.site);
+    return topic_lists_may_have(p->topic_lists, s->topic, as_static, s->is_before_unknown ? "" : s->broker);
 }
 
 /* ---- runs ---- */
@@ -241,6 +251,7 @@ void plan_free(struct plan *p)
     free(p->steps);
     members_release(&p->members);
     share_names_clear(&p->following);
+    topic_lists_free(p->topic_lists);
     free(p->outlook);
     free(p->cluster);
     json_free(p->doc);
@@ -252,6 +263,8 @@ size_t plan_shrink(struct plan *p)
     free(p->cluster);
     json_free(p->doc);
     members_release(&p->members);
+    topic_lists_free(p->topic_lists);
+    p->topic_lists = NULL;
     p->cluster = NULL;
     p->doc = NULL;
     p->args = NULL;
@@ -309,6 +322,13 @@ static enum step_result result_of(const struct step *s, int rc)
     if (rc == 0)
         return s->kind->read && !s->password && value_equal(s->before, s->after) ? STEP_UNCHANGED : STEP_DONE;
     return is_unanswered(rc) ? STEP_UNKNOWN : STEP_REFUSED;
+}
+
+void plan_stop_at(struct step *first, const struct step *end)
+{
+    for (struct step *s = first; s < end; s++)
+        if (s->result == STEP_PLANNED)
+            s->result = STEP_NOT_TRIED;
 }
 
 static int write_run(struct plan *p, struct step *run, uint32_t count, struct err *err)

@@ -18,6 +18,8 @@
 
 #define PLAN_WARNINGS_MAX 16u
 #define PLAN_NAME_MAX     400u /* bytes of a name in the arguments */
+#define PLAN_LISTED_MIN \
+    16u /* So many topics or groups are read and written in lists, and fewer one by one. */
 #define PLAN_NODES_MAX \
     32000000u /* This limits the JSON values in the arguments, which may define all topics and groups. */
 #define PLAN_TEXT_MAX_BYTES (15u << 20)
@@ -43,7 +45,9 @@ struct step {
     char *password;               /* A user's new one, or NULL. It is never shown. */
     char *remark;                 /* What the broker has said of a write that it has made, or NULL. */
     bool was_read;
-    bool is_local;             /* A hidden step is meant for its broker group only, and is not shared. */
+    bool is_implied;   /* Nobody has named it for this broker group: it only follows from a file's entry. */
+    bool breaks_order; /* It adds a broker group to a topic that has ordered messages elsewhere. */
+    bool is_local;     /* A hidden step is meant for its broker group only, and is not shared. */
     bool is_before_unknown;    /* Only a direct plan allows that. */
     int64_t min, max;          /* offsets of its queue */
     int64_t skipped, repeated; /* messages that a group will miss, or get again; -1: unknown */
@@ -58,6 +62,7 @@ struct step {
 struct plan_context {
     struct site site;
     uint32_t steps_max;
+    void *arg; /* for a preview that says so */
     /* If it is set, the plan is a *direct* one (direct.h) for this broker group alone, and needs no nameserver. */
     const struct route_broker *target;
     /* With this, a preview for a whole cluster sets `members`, and has steps for the absent ones (sharing.h). */
@@ -88,7 +93,8 @@ struct plan {
     bool is_topic_new;                       /* No group had the topic in `args` when the plan was made. */
     const char *warnings[PLAN_WARNINGS_MAX]; /* static codes, such as "clientsOnline" */
     uint32_t warning_count;
-    struct share_names following; /* These absent members will get the hidden steps later. */
+    struct topic_lists *topic_lists; /* or NULL; see plan_may_be_elsewhere */
+    struct share_names following;    /* These absent members will get the hidden or shared steps later. */
     char *outlook; /* value.h: what is left after these steps, for a change that takes several plans */
 };
 
@@ -156,12 +162,17 @@ void plan_load_members(struct plan *p);
 /* Returns the running groups and then the absent members, from *at = 0 on, and NULL after the last. */
 const struct route_broker *plan_next_group(const struct plan *p, uint32_t *at);
 bool plan_is_absent(const struct plan *p, const char *broker);
+/* Returns false if it is certain that no other running group has the step's topic, or has it as a static one. Only a
+ * large plan can tell, from lists that it reads once. */
+bool plan_may_be_elsewhere(struct plan *p, const struct step *s, bool as_static);
 /* Gives the step a copy of the subject. */
 void step_set_subject(struct step *s, struct str subject);
 /* Read `before` of the steps from number `first` on. */
 int plan_read(struct plan *p, uint32_t first, struct err *err) MUSTCHECK;
 /* Returns true if `rc` says that the key was denied the last question, and the plan is direct. */
 bool plan_goes_on_without(const struct plan *p, int rc);
+/* For a `write` that has failed before it came to these steps of its run. */
+void plan_stop_at(struct step *first, const struct step *end);
 /* Remove the steps that `keeps` does not want. */
 void plan_keep(struct plan *p, bool (*keeps)(const struct step *s));
 bool step_has_before(const struct step *s);

@@ -179,11 +179,17 @@ static int share(struct runner *r, struct err *err)
 
 /* ---- the whole change ---- */
 
+void runner_revise(struct runner *r)
+{
+    if (members_first_absent(r->targets ? &r->members : r->plan->context.members))
+        sharing_free(prepare_sharing(r));
+}
+
 int runner_plan(struct runner *r, struct err *err)
 {
     int rc = r->targets ? plan_targets(r, err) : plan_make(&r->context, r->preview, r->args, &r->plan, err);
-    if (rc == 0 && members_first_absent(r->targets ? &r->members : r->plan->context.members))
-        sharing_free(prepare_sharing(r));
+    if (rc == 0)
+        runner_revise(r);
     return rc;
 }
 
@@ -200,6 +206,38 @@ void runner_show(struct runner *r)
     }
 }
 
+/* Adds the effects that lack consent to *lacking. */
+static int check_steps(struct runner *r, unsigned refused, unsigned *lacking, struct err *err)
+{
+    uint32_t at = 0;
+    for (const struct plan *p; (p = runner_next_plan(r, &at));) {
+        for (const struct step *s = p->steps; s < p->steps + p->count; s++) {
+            unsigned effects = effects_unconsented(p, s);
+            *lacking |= effects;
+            if (!(effects & (refused | EFFECTS_REFUSED)))
+                continue;
+            r->refused = s;
+            return effects_refuse(p, s, refused | EFFECTS_REFUSED, err);
+        }
+    }
+    return 0;
+}
+
+int runner_refuse(struct runner *r, unsigned effects, struct err *err)
+{
+    return check_steps(r, effects, &(unsigned){0}, err);
+}
+
+int runner_seek_consent(struct runner *r, struct err *err)
+{
+    unsigned lacking = 0;
+    if (check_steps(r, r->refuses, &lacking, err) != 0)
+        return err_set(err, ERR_INVALID, "nothing was changed: %s", err->text);
+    if (lacking & r->asks && r->hooks && r->hooks->ask && !r->hooks->ask(r, lacking & r->asks))
+        return err_set(err, ERR_INVALID, "nothing was changed");
+    return 0;
+}
+
 int runner_apply(struct runner *r, struct err *err)
 {
     r->has_begun = true;
@@ -212,6 +250,7 @@ int runner_run(struct runner *r, struct err *err)
     int rc = runner_plan(r, err);
     if (rc == 0)
         runner_show(r);
+    rc = rc != 0 ? rc : runner_seek_consent(r, err);
     return rc != 0 ? rc : runner_apply(r, err);
 }
 

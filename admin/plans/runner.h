@@ -8,7 +8,7 @@
 #ifndef ADMIN_PLANS_RUNNER_H
 #define ADMIN_PLANS_RUNNER_H
 
-#include "admin/plans/plan.h"
+#include "admin/plans/effects.h"
 
 struct credentials;
 struct runner;
@@ -17,6 +17,8 @@ struct runner;
 struct runner_hooks {
     /* It gets each plan before that is applied, and the plans of absent members too. */
     void (*show)(struct runner *r, const struct plan *p);
+    /* Returns true if a person consents to these effects. Without it, the change goes on. */
+    bool (*ask)(struct runner *r, unsigned effects);
     /* A running group has applied its direct plan. */
     void (*done)(struct runner *r, const struct plan *p);
     /* A group has failed, and so has a later one, whose error is returned instead. */
@@ -34,22 +36,31 @@ struct runner {
     bool needs_all;      /* With targets: if the plan of one group fails, no other is changed. */
     struct credentials
         *caller; /* If a step sets this key's password, the share is signed with that. Or NULL. */
+    /* These effects (effects.h) need consent: the first by an argument, the second from a person, if any. */
+    unsigned refuses, asks;
     const struct runner_hooks *hooks; /* or NULL */
 
     struct plan *plan;              /* the only one, or the first direct plan with steps that was applied */
     struct cluster_members members; /* of direct plans */
     struct runner_part *parts; /* one for each target, and then one for each member, in case it is absent */
     uint32_t part_count;
-    bool has_begun; /* Writing has begun, so a part of the change may be made. */
+    const struct step *refused; /* the step that has lacked consent, or NULL */
+    bool has_begun;             /* Writing has begun, so a part of the change may be made. */
 };
 
 /* Makes the plans, and changes nothing. A step that cannot reach an absent member becomes STEP_NOT_TRIED. */
 int runner_plan(struct runner *r, struct err *err) MUSTCHECK;
+/* Finds those steps again, after the caller has added some. */
+void runner_revise(struct runner *r);
 /* Shows the plans. */
 void runner_show(struct runner *r);
+/* Fails if a step has one of these effects, or of EFFECTS_REFUSED, and the arguments do not consent to it. */
+int runner_refuse(struct runner *r, unsigned effects, struct err *err) MUSTCHECK;
+/* Does that for `refuses`, and then asks about `asks`. */
+int runner_seek_consent(struct runner *r, struct err *err) MUSTCHECK;
 /* Writes the steps and shares them. Then each step has its result. */
 int runner_apply(struct runner *r, struct err *err) MUSTCHECK;
-/* Does all of the above. */
+/* Plans, shows, seeks consent and applies. */
 int runner_run(struct runner *r, struct err *err) MUSTCHECK;
 /* Without targets it frees only `plan`, which the caller may keep instead, and apply as a new change later. */
 void runner_release(struct runner *r);

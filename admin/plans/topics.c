@@ -2,21 +2,21 @@
 #include "admin/plans/topics.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "admin/listing.h"
 #include "admin/operations.h"
-#include "admin/plans/deletion.h"
 #include "admin/plans/fields.h"
 #include "admin/plans/member_index.h"
 #include "admin/plans/named.h"
 #include "admin/plans/topic_effects.h"
 #include "admin/queue_order.h"
+#include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/queue_places.h"
 
 #define TOPIC_NAME_BYTES 127u
-#define TOPICS_AT_ONCE   1000u
-#define LISTED_MIN       16u /* Fewer changes and deletions go one by one, so that each has its own result. */
+#define TOPICS_AT_ONCE   1000u /* Limits the topics in one request. */
 
 /* ---- values ---- */
 
@@ -150,6 +150,11 @@ static int read_topics(struct plan *p, struct step *run, uint32_t count, struct 
 {
     if (run->is_absent)
         return fields_read(p->context.site, p->context.members, run, count, err);
+    if (count >= PLAN_LISTED_MIN) {
+        int rc = read_from_list(p, run, count, err);
+        if (rc == 0 || !asker_was_denied(p->context.site.asker)) /* A key may be good for only some topics. */
+            return rc;
+    }
     for (struct step *s = run; s < run + count; s++) {
         struct remoting_out q;
         struct json_doc *doc;
@@ -185,11 +190,7 @@ int topics_examine(struct plan *p, struct err *err)
     p->is_topic_new = first && !first->before && first->after &&
                       members_find(p->context.members, str_of(first->broker)) &&
                       is_new_to_nameservers(p->context.site, first->topic);
-    int rc = 0;
-    for (uint32_t i = 0; i < p->count && rc == 0; i++)
-        if (p->steps[i].kind == &topic_kind)
-            rc = topic_effects_examine(p, &p->steps[i], err);
-    return rc;
+    return topic_effects_examine(p, err);
 }
 
 /* ---- writing ---- */
@@ -371,18 +372,6 @@ static void write_config(struct jw *w, const struct step *s)
     json_free(after);
 }
 
-static bool may_be_elsewhere(struct plan *p, const struct step *s)
-{
-    bool may = false;
-    for (uint32_t i = 0; i < p->cluster->broker_count && !may; i++) {
-        struct step there = {.broker = p->cluster->brokers[i].name, .topic = s->topic};
-        struct err ignored;
-        may = strcmp(there.broker, s->broker) != 0 && (read_topics(p, &there, 1, &ignored) != 0 || there.now);
-        free(there.now);
-    }
-    return may;
-}
-
 int topics_delete_route(struct site site, const char *topic, const char *cluster, struct err *err)
 {
     struct remoting_out q;
@@ -400,11 +389,32 @@ int topics_delete_route(struct site site, const char *topic, const char *cluster
 }
 
 /* Nameservers forget a topic for all brokers at once, so they are told when the last one has deleted it. */
-static void delete_route_if_last(struct plan *p, const struct step *s)
+static void delete_unused_routes(struct plan *p, const struct step *run, uint32_t count)
 {
+    struct step *there = mem_new(count, sizeof *there);
+    uint32_t left = 0;
     struct err ignored;
-    if (!may_be_elsewhere(p, s) && topics_delete_route(p->context.site, s->topic, NULL, &ignored) != 0)
-        plan_warn(p, "nameserverNotTold");
+    for (const struct step *s = run; s < run + count; s++)
+        if (s->result == STEP_DONE && !s->after)
+            there[left++].topic = s->topic;
+    for (uint32_t i = 0; i < p->cluster->broker_count && left > 0; i++) {
+        uint32_t asked = left;
+        if (strcmp(p->cluster->brokers[i].name, run->broker) == 0)
+            continue;
+        for (uint32_t k = 0; k < asked; k++)
+            there[k] = (struct step){.broker = p->cluster->brokers[i].name, .topic = there[k].topic};
+        int rc = read_topics(p, there, asked, &ignored);
+        left = 0;
+        for (uint32_t k = 0; k < asked; k++) {
+            if (rc == 0 && !there[k].now)
+                there[left++].topic = there[k].topic;
+            free(there[k].now);
+        }
+    }
+    for (uint32_t k = 0; k < left; k++)
+        if (topics_delete_route(p->context.site, there[k].topic, NULL, &ignored) != 0)
+            plan_warn(p, "nameserverNotTold");
+    free(there);
 }
 
 static int delete_topic(struct plan *p, const struct step *s, struct err *err)
@@ -413,7 +423,8 @@ static int delete_topic(struct plan *p, const struct step *s, struct err *err)
     topics_announce_share(p, s, request_about_topic(&q, DELETE_TOPIC_IN_BROKER, str_of(s->topic)));
     int rc = plan_tell(p, s->broker, &q, STR(""), NULL, err);
     if (rc == 0 && !p->context.target)
-        delete_route_if_last(p, s);
+        delete_unused_routes(p, &(struct step){.broker = s->broker, .topic = s->topic, .result = STEP_DONE},
+                             1);
     return rc;
 }
 
@@ -466,9 +477,7 @@ static int send_list(struct plan *p, struct step *run, uint32_t count, bool dele
         if (!fits_list(p, s, deletes))
             continue;
         s->result = STEP_DONE;
-        if (deletes)
-            delete_route_if_last(p, s);
-        else
+        if (!deletes)
             topics_follow_order(p, s);
     }
     /* A broker with access control may deny a request because it does not know it. */
@@ -481,15 +490,21 @@ static int write_topics(struct plan *p, struct step *run, uint32_t count, struct
     if (count == 1)
         return run->after ? put_topic(p, run, err) : delete_topic(p, run, err);
     for (const struct step *s = run; s < run + count; s++)
-        if (s->result == STEP_PLANNED && s->before && (count < LISTED_MIN || p->context.target))
+        if (s->result == STEP_PLANNED && s->before && (count < PLAN_LISTED_MIN || p->context.target))
             return ERR_UNSUPPORTED;
-    int rc = send_list(p, run, count, false, err);
-    rc = rc != 0 ? rc : send_list(p, run, count, true, err);
+    int rc = 0;
+    for (uint32_t at = 0; at < count && rc == 0; at += TOPICS_AT_ONCE) {
+        rc = send_list(p, run + at, MIN(count - at, TOPICS_AT_ONCE), false, err);
+        rc = rc != 0 ? rc : send_list(p, run + at, MIN(count - at, TOPICS_AT_ONCE), true, err);
+        if (rc != 0 && rc != ERR_UNSUPPORTED)
+            plan_stop_at(run + at + MIN(count - at, TOPICS_AT_ONCE), run + count);
+    }
+    delete_unused_routes(p, run, count);
     return rc != 0 ? rc : ERR_UNSUPPORTED;
 }
 
 const struct step_kind topic_kind = {.name = "topic",
-                                     .run_max = TOPICS_AT_ONCE,
+                                     .run_max = UINT32_MAX,
                                      .is_object = true,
                                      .prefix = OBJECT_TOPIC,
                                      .value_of = topics_value_of,
@@ -510,10 +525,7 @@ static int change_all(struct plan *p, const struct json *settings, struct err *e
 /* Further queues would move the keys of a topic that is in use, for example after a broker group has joined. */
 static int check_unused(struct plan *p, const struct step *s, struct err *err)
 {
-    struct deletion all = {.topic = str_of(s->topic)};
-    int rc = deletion_ask(p, s->broker, &all, 1, err);
-    free(all.readers);
-    if (rc == 0 && all.messages == 0)
+    if (!topic_effects_has_messages(p, s->broker, s->topic))
         return 0;
     return err_set(err, ERR_EXISTS,
                    "%s has the topic %s already, and it may be in use: "
@@ -523,12 +535,15 @@ static int check_unused(struct plan *p, const struct step *s, struct err *err)
 
 bool topics_is_new_on_retiring(const struct plan *p, const struct step *s)
 {
-    const struct cluster_member *member = members_find(p->context.members, str_of(s->broker));
+    struct cluster_member *member = members_find(p->context.members, str_of(s->broker));
     if (s->before || s->is_before_unknown || !member || member->is_absent || !member->is_retiring)
         return false;
-    bool is_retiring;   /* The others may not know yet that the retirement was cancelled. */
-    struct err ignored; /* The step itself will meet the same fault. */
-    return members_ask_retiring(p->context.site, &member->group, &is_retiring, &ignored) == 0 && is_retiring;
+    /* The others may not know yet that the retirement was cancelled. The step itself will meet any fault. */
+    struct err ignored;
+    if (!member->has_confirmed &&
+        members_ask_retiring(p->context.site, &member->group, &member->has_confirmed, &ignored) != 0)
+        member->has_confirmed = false;
+    return member->has_confirmed;
 }
 
 static bool is_needed(const struct step *s)

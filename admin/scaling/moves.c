@@ -12,6 +12,7 @@
 #include "admin/static_layout.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/model/model.h"
 
 #define LOAD_WINDOW_MS 300000 /* A queue's load is what it was sent in this time. */
 
@@ -164,7 +165,7 @@ static int check_policy(const struct moves *m, const struct moved_topic *t, uint
                        "broker group %s has no archive, which the reserve.time or compaction of %s needs",
                        name, t->name);
     if (json_first(json_get(config, "mappingDetail"), "hostedQueues") &&
-        deletion_may_shorten(from, json_get(config, "attributes")))
+        model_row_effects(model_row(ROW_RESERVE_TIME), static_layout_config(&t->layout, source), config))
         return err_set(
             err, ERR_INVALID,
             "topic %s has a shorter reserve.time on broker group %s, or none: set it with updateTopic",

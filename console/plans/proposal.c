@@ -41,9 +41,10 @@ static void count_objects(struct proposal *p)
 static bool deletes(const struct plan *plan)
 {
     for (uint32_t i = 0; i < plan->count; i++)
-        if (plan->steps[i].kind->is_object && !plan->steps[i].after)
+        if ((plan->steps[i].kind->is_object && !plan->steps[i].after) ||
+            effects_of(plan, &plan->steps[i]) & EFFECT_DISCARDS)
             return true;
-    return plan_warns(plan, "messagesExpire") || plan_warns(plan, "keptDiscarded");
+    return false;
 }
 
 /* By what the plan does, not by its name: an undo can delete a topic, and a reset can skip a million messages. */

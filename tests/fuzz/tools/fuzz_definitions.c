@@ -45,7 +45,9 @@ static int apply(struct plan *p, struct str text)
     struct err err;
     int rc = file_parse("f.yaml", text, FILE_FOR_APPLY, &c.file, &err), changes = 0;
     if (rc == 0) {
-        steps_add_missing(p, &c.file);
+        uint32_t sorted = p->count;
+        steps_add_missing(p, sorted, &c.file, false);
+        steps_add_missing(p, sorted, &c.file, true);
         steps_sort(p);
         rc = compare_all(&c, &err);
     }

@@ -250,7 +250,7 @@ def test_manual_and_completion(root):
     nouns = "topic", "group", "user", "profile"
     assert complete("") == ["help", *nouns, *(verb for verb in verbs if not verb.startswith(nouns))]
     assert complete("topicR") == ["topicRoute"]
-    assert complete("deleteTopic", "-t", "T", "--d") == ["--dry-run"] and complete("importMessages", "-f", "") == []
+    assert complete("deleteTopic", "-t", "T", "--d") == ["--discard", "--dry-run"] and complete("importMessages", "-f", "") == []
     assert "createUser" in admin("updateAclConfig", want=1) and "transferLeader" in admin("getControllerConfig", want=1)
     assert page["markdown"] == pathlib.Path(brokers.TOP, "docs/reference/mqadmin.md").read_text(), "run: mqadmin help markdown >docs/reference/mqadmin.md"
 

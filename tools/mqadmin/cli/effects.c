@@ -3,9 +3,12 @@
 
 #include <inttypes.h>
 
+#include "admin/plans/effects.h"
 #include "admin/plans/named.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
+
+#define NAMES_SHOWN 20u /* Limits the names in the line about access. */
 
 /* ---- settings ---- */
 
@@ -100,20 +103,13 @@ static void describe_readers(struct bld *line, const struct json *row)
     }
 }
 
-/* A resize in phases keeps the queues until their readers have finished. What a policy keeps is lost all the same. */
-static bool waits_for_readers(const struct plan *p, const struct json *row)
-{
-    return str_is(json_get_str(row, "cause"), "queues") && json_get_i64(row, "kept", 0) <= 0 &&
-           plan_warns(p, "retires") && !plan_warns(p, "queuesUnread");
-}
-
 void effects_print_deletions(const struct admin *a, const struct plan *p)
 {
     for (uint32_t i = 0; i < p->count; i++) {
         struct json_doc *rows = value_parse(p->steps[i].deletions);
         for (const struct json *row = json_root(rows)->first; row; row = row->next) {
             struct bld line = bld_of(PLAN_TEXT_MAX_BYTES);
-            if (waits_for_readers(p, row))
+            if (effects_waits_for_readers(p, row))
                 describe_retirement(&line, row, a->dry_run);
             else
                 describe_deletion(&line, row, a->dry_run);
@@ -125,4 +121,27 @@ void effects_print_deletions(const struct admin *a, const struct plan *p)
         }
         json_free(rows);
     }
+}
+
+/* ---- access ---- */
+
+void effects_print_widening(const struct runner *r)
+{
+    /* Other commands than apply name their account, and mean just this. */
+    bool shows_accounts = (r->asks | r->refuses) & EFFECT_WIDENS_ACCESS;
+    struct share_names names = {0};
+    uint32_t at = 0;
+    for (const struct plan *p; (p = runner_next_plan(r, &at));)
+        for (const struct step *s = p->steps; s < p->steps + p->count && names.count <= NAMES_SHOWN; s++)
+            if ((shows_accounts || !s->kind->is_hidden) && effects_of(p, s) & EFFECT_WIDENS_ACCESS)
+                share_names_add(&names, s->kind->prefix ? s->kind->prefix : "", str_of(named_name(s)));
+    struct bld line = bld_of(PLAN_TEXT_MAX_BYTES);
+    for (uint32_t i = 0; i < names.count; i++)
+        bld_fmt(&line, "%s%s", i > 0 ? ", " : "", i < NAMES_SHOWN ? names.at[i] : "and others");
+    if (names.count > 0)
+        escape_fprintf(stderr, "mqadmin: this widens access%s: %.*s\n",
+                       shows_accounts ? ", even where it was revoked" : "", (int)value_text(&line).len,
+                       value_text(&line).p);
+    bld_drop(&line);
+    share_names_clear(&names);
 }

@@ -2,10 +2,13 @@
 #include "tools/mqadmin/cli/planning.h"
 
 #include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
 
 #include "common/auth/credentials.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
+#include "common/text/user_file.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/following.h"
@@ -95,6 +98,25 @@ static void show(struct runner *runner, const struct plan *p)
     if (runner->targets)
         effects_print_changes(a, p);
     effects_print_deletions(a, p);
+    if (!runner->has_begun && p == runner_next_plan(runner, &(uint32_t){0}))
+        effects_print_widening(runner);
+}
+
+/* A script, a pipeline and a job in the background have nobody to answer. */
+static bool ask_person(struct runner *runner, unsigned effects)
+{
+    if (((struct planning *)runner)->admin->dry_run || tcgetpgrp(STDIN_FILENO) != getpgrp() ||
+        !isatty(STDERR_FILENO))
+        return true;
+    fflush(stdout);
+    fprintf(stderr, "%s Go on? [y/N] ",
+            !(effects & EFFECT_WIDENS_ACCESS) ? "Stored messages would be lost."
+            : effects & EFFECT_DISCARDS       ? "Stored messages would be lost, and access widened."
+                                              : "Access would be widened.");
+    char answer[16];
+    struct err ignored;
+    return user_input_line(answer, sizeof answer, &ignored) == 0 &&
+           (strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0);
 }
 
 static void print_done(struct runner *runner, const struct plan *p)
@@ -116,8 +138,12 @@ static void print_failure(struct runner *runner, const struct err *why)
 
 void planning_open(struct admin *a, struct planning *c)
 {
-    static const struct runner_hooks hooks = {.show = show, .done = print_done, .failed = print_failure};
+    static const struct runner_hooks hooks = {
+        .show = show, .ask = ask_person, .done = print_done, .failed = print_failure};
+    if (admin_value_named(a, 'D', "discard"))
+        jw_put_bool(&c->args.w, "discard", true);
     jw_end_object(&c->args.w);
+    c->runner.asks |= EFFECT_DISCARDS;
     c->admin = a;
     c->runner.context.site = admin_site(a);
     c->runner.context.steps_max = PLANNING_STEPS_MAX;
@@ -144,8 +170,10 @@ int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
     planning_open(a, &c);
     int rc = runner_plan(&c.runner, err);
     rc = rc != 0 ? rc : planning_check_reach(c.runner.plan, err);
-    if (rc == 0) {
+    if (rc == 0)
         runner_show(&c.runner);
+    rc = rc != 0 ? rc : runner_seek_consent(&c.runner, err);
+    if (rc == 0) {
         rc = a->dry_run ? 0 : runner_apply(&c.runner, err);
         planning_warn(c.runner.plan);
         following_print_change(a, &c.runner, rc);

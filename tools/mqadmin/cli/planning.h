@@ -8,7 +8,7 @@
 #define PLANNING_FLAGS     (VERB_CHANGES | VERB_PLANS | VERB_NAMESRV)
 #define PLANNING_STEPS_MAX 2000000u
 #define DISCARD_OPTION \
-    {'D', "discard", OPT_FLAG, "remove queues even if reserve.time or compaction keeps their messages"}
+    {'D', "discard", OPT_FLAG, "give up the messages that this removes, even kept or unread ones"}
 
 /* A subcommand's change. The caller sets runner.preview, and begins `args`. */
 struct planning {
@@ -36,7 +36,7 @@ int planning_run(struct admin *a, plan_preview *preview, struct admin_out *args,
 int planning_run_direct(struct admin *a, struct planning *c, struct err *err) MUSTCHECK;
 void planning_release(struct planning *c);
 
-/* For a command that has more to do between the runner's stages. It ends `args`, and sets up `runner`. */
+/* For a command that calls the runner's stages itself. It ends `args` with --discard, and sets up `runner`. */
 void planning_open(struct admin *a, struct planning *c);
 /* Fails if the catalogue cannot carry a step to a member that is down. */
 int planning_check_reach(const struct plan *p, struct err *err) MUSTCHECK;

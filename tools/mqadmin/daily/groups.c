@@ -207,7 +207,7 @@ static const struct admin_verb delete_verb = {
     "Delete a consumer group with its offsets, retries and dead letters",
     delete_group,
     OBJECT_CHANGES | VERB_OF_CLUSTER,
-    {GROUP_OPTIONS}};
+    {GROUP_OPTIONS, DISCARD_OPTION}};
 
 const struct admin_subject daily_group_verbs = {
     "Consumer groups by name", {&list_verb, &describe_verb, &create_verb, &alter_verb, &delete_verb}};

@@ -149,7 +149,6 @@ static int put_changes(const struct admin *a, struct jw *w, struct err *err)
     value_set_member(&changes, STR("attributes"), attributes);
     rc = rc != 0 ? rc : objects_add_settings(a, MODEL_TOPIC, &changes, err);
     jw_put_bool(w, "keepOrder", admin_has(a, 'K'));
-    jw_put_bool(w, "discard", admin_has(a, 'D'));
     value_put(w, "changes", changes);
     free(attributes);
     free(changes);
@@ -226,7 +225,8 @@ static int preview_alter(struct plan *p, struct err *err)
 static int alter_topic(struct admin *a, struct err *err)
 {
     int rc = objects_require_change(a, "qTrpa", err);
-    if (rc == 0 && (admin_has(a, 'K') || admin_has(a, 'D')) && !admin_has(a, 'q'))
+    if (rc == 0 && (admin_has(a, 'K') || (admin_has(a, 'D') && !admin_has(a, 'r') && !admin_has(a, 'a'))) &&
+        !admin_has(a, 'q'))
         return err_set(err, ERR_INVALID, "--keepOrder and --discard need --queues");
     return rc != 0 ? rc : objects_change(a, preview_alter, put_changes, err);
 }
@@ -254,7 +254,7 @@ static const struct admin_verb delete_verb = {"topicDelete",
                                               "Delete a topic with its messages",
                                               delete_topic,
                                               OBJECT_CHANGES | VERB_OF_TOPIC,
-                                              {TOPIC_OPTIONS}};
+                                              {TOPIC_OPTIONS, DISCARD_OPTION}};
 
 const struct admin_subject daily_topic_verbs = {
     "Topics by name", {&list_verb, &describe_verb, &create_verb, &alter_verb, &delete_verb}};

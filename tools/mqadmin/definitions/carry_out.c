@@ -1,19 +1,11 @@
-/* carry_out.c - hands the steps of a comparison to admin/plans, and shares the result through the catalogue. */
+/* carry_out.c - hands the steps of a comparison to the runner of changes. */
 #include "tools/mqadmin/definitions/carry_out.h"
 
 #include "admin/plans/accounts.h"
-#include "admin/plans/sharing.h"
 #include "admin/plans/topics.h"
 #include "admin/queue_order.h"
 #include "common/text/secret.h"
-#include "tools/mqadmin/cli/planning.h"
 #include "tools/mqadmin/definitions/guards.h"
-#include "tools/mqadmin/definitions/present.h"
-
-static bool is_of_account(const struct step *s)
-{
-    return s->kind == &user_kind || s->kind == &rule_kind;
-}
 
 static bool is_needed(const struct step *s)
 {
@@ -23,26 +15,56 @@ static bool is_needed(const struct step *s)
 /* Nobody can tell which accounts an absent member has, so then all of the file's are written and shared again. */
 static void drop_idle_steps(struct comparison *c)
 {
-    bool repeats_accounts = present_absent_member(c->plan) != NULL;
+    bool repeats_accounts = members_first_absent(&c->plan->members) != NULL;
     for (uint32_t i = 0; i < c->plan->count; i++) {
         struct step *s = &c->plan->steps[i];
-        bool is_repeated = repeats_accounts && is_of_account(s) && steps_definition(&c->file, s);
+        bool is_repeated = repeats_accounts && s->kind->is_hidden && steps_definition(&c->file, s);
         if (!compare_differs(s) && !s->password && !is_repeated)
             s->result = STEP_NOT_TRIED;
     }
     plan_keep(c->plan, is_needed);
 }
 
-int carry_out_prepare(struct comparison *c, const struct static_changes *statics, struct err *err)
+static const struct definition *entry_named_by(const struct comparison *c, const struct step *s)
+{
+    struct step_key key = steps_key(s);
+    return file_find(&c->file, key.section, key.name, NULL);
+}
+
+/* An entry that lists no broker groups gives its topic to a new group, and one that lists some takes it from the
+ * others. An account for some groups must not reach the rest. */
+static void mark_scope(const struct comparison *c, struct step *s)
+{
+    const struct definition *d = entry_named_by(c, s);
+    bool lists_groups = d && json_get(d->node, "brokers");
+    s->is_local = lists_groups;
+    s->is_implied = d && s->kind == &topic_kind && (!s->after || (!s->before && !lists_groups));
+}
+
+static int refuse(const struct comparison *c, struct runner *r, unsigned effects, struct err *err)
+{
+    if (runner_refuse(r, effects, err) == 0)
+        return 0;
+    const struct definition *d = steps_definition(&c->file, r->refused);
+    return file_blame(d ? d : entry_named_by(c, r->refused), err);
+}
+
+int carry_out_prepare(struct comparison *c, struct runner *r, const struct static_changes *statics,
+                      struct err *err)
 {
     int rc = guards_check(c, statics, err);
     if (rc != 0)
         return rc;
     drop_idle_steps(c);
-    rc = topics_examine(c->plan, err);
+    for (uint32_t i = 0; i < c->plan->count; i++)
+        mark_scope(c, &c->plan->steps[i]);
+    r->refuses = c->file.is_strict ? EFFECT_DISCARDS | EFFECT_WIDENS_ACCESS : 0;
+    rc = c->prunes ? 0 : refuse(c, r, EFFECT_LOSES_MESSAGES, err);
+    rc = rc != 0 ? rc : topics_examine(c->plan, err);
+    rc = rc != 0 ? rc : refuse(c, r, EFFECTS_REFUSED, err);
     if (rc != 0)
         return rc;
-    sharing_free(sharing_prepare(&c->plan, 1));
+    runner_revise(r);
     return planning_check_reach(c->plan, err);
 }
 
@@ -58,14 +80,6 @@ static int complete_user(struct step *s, const struct definition *d, struct err 
     int rc = accounts_change_user(s, json_root(settings), str_of(d->password), err);
     json_free(settings);
     return rc;
-}
-
-/* An account whose entry names broker groups must not reach the others. */
-static bool is_local(const struct comparison *c, const struct step *s)
-{
-    struct step_key key = steps_key(s);
-    const struct definition *d = file_find(&c->file, key.section, key.name, NULL);
-    return d && json_get(d->node, "brokers");
 }
 
 /* If a topic has an orderTopicConf, Java's producers send to exactly the groups in it. */
@@ -84,17 +98,15 @@ static void follow_order(struct plan *p, const struct step *s)
         plan_warn(p, "orderNotTold");
 }
 
-int carry_out(struct comparison *c, const struct static_changes *statics, struct err *err)
+int carry_out(struct comparison *c, struct runner *r, const struct static_changes *statics, struct err *err)
 {
     struct plan *p = c->plan;
     int rc = 0;
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         if (p->steps[i].kind == &user_kind && p->steps[i].after)
             rc = complete_user(&p->steps[i], steps_definition(&c->file, &p->steps[i]), err);
-    for (uint32_t i = 0; i < p->count; i++)
-        p->steps[i].is_local = is_local(c, &p->steps[i]);
     compare_order(p);
-    rc = rc != 0 ? rc : runner_apply(&(struct runner){.plan = p}, err);
+    rc = rc != 0 ? rc : runner_apply(r, err);
     for (uint32_t i = 0; i < p->count; i++)
         if (p->steps[i].kind == &topic_kind && p->steps[i].result == STEP_DONE)
             follow_order(p, &p->steps[i]);

@@ -203,7 +203,7 @@ int compare_all(struct comparison *c, struct err *err)
         const struct definition *d = steps_definition(&c->file, s);
         value_set(&s->after, s->before);
         if (d && change_listed(c, s, d, err) != 0)
-            return file_blame(&c->file, d, err);
+            return file_blame(d, err);
     }
     spare_users(c);
     spare_roles(c);

@@ -9,9 +9,10 @@
 #include "common/text/secret.h"
 #include "tools/mqadmin/definitions/canonical.h"
 
-#define SECTION_KEYS "topics, groups, quotas, roles, users"
-#define RULE_KEYS    "resource, actions, decision, sourceIps, policyType"
-#define RULES_MAX    1000u /* Brokers take no more for one user or role. */
+#define SECTION_KEYS  "topics, groups, quotas, roles, users"
+#define RULE_KEYS     "resource, actions, decision, sourceIps, policyType"
+#define STRICT_FORMAT 2u    /* Earlier releases refuse it, so none can overlook what it asks for. */
+#define RULES_MAX     1000u /* Brokers take no more for one user or role. */
 
 #define LETTERS      " characters out of a-z A-Z 0-9 _ - % |"
 #define ACCOUNT_RULE "1 to 128 ASCII characters, without blanks and commas"
@@ -231,7 +232,7 @@ static int read_section(struct definitions_file *f, enum file_purpose purpose, e
     int rc = 0;
     for (const struct json *entry = list->first; entry && rc == 0; entry = entry->next) {
         f->at = mem_grow(f->at, f->count, &f->cap, sizeof *f->at);
-        f->at[f->count] = (struct definition){.section = section, .node = entry};
+        f->at[f->count] = (struct definition){.section = section, .tree = f->tree, .node = entry};
         rc = read_entry(f, purpose, &f->at[f->count++], err);
     }
     return rc;
@@ -240,7 +241,8 @@ static int read_section(struct definitions_file *f, enum file_purpose purpose, e
 static int check_root(const struct tree *tree, enum file_purpose purpose, struct err *err)
 {
     const struct json *root = tree_root(tree);
-    if (format_version_check_json(root, DEFINITIONS_FORMAT, err) != 0 ||
+    if (format_version_check_json(root, purpose == FILE_FOR_APPLY ? STRICT_FORMAT : DEFINITIONS_FORMAT,
+                                  err) != 0 ||
         (purpose == FILE_FOR_IMPORT && definitions_check_sections(root, err) != 0))
         return tree_refuse(tree, root, err, "%s", err->text);
     if (root->type != JSON_OBJECT || json_count(root) == (json_get(root, FORMAT_VERSION_KEY) ? 1 : 0))
@@ -256,10 +258,37 @@ int file_parse(const char *path, struct str text, enum file_purpose purpose, str
     *out = (struct definitions_file){0};
     int rc = tree_parse(path, text, purpose == FILE_FOR_IMPORT, &out->tree, err);
     rc = rc != 0 ? rc : check_root(out->tree, purpose, err);
+    out->is_strict = rc == 0 && json_get_i64(tree_root(out->tree), FORMAT_VERSION_KEY, 1) >= STRICT_FORMAT;
     enum section end = purpose == FILE_FOR_IMPORT ? SECTION_ROLES : SECTIONS;
     for (enum section section = 0; section < end && rc == 0; section++)
         rc = read_section(out, purpose, section, err);
     return rc != 0 || purpose == FILE_FOR_IMPORT ? rc : sort_and_check(out, err);
+}
+
+int file_join(struct definitions_file *f, struct definitions_file *other, struct err *err)
+{
+    int rc = 0;
+    for (const struct definition *d = other->at; d < other->at + other->count && rc == 0; d++) {
+        const struct definition *same = file_find(f, d->section, d->name, NULL);
+        if (!same)
+            continue;
+        (void)tree_refuse(same->tree, same->node, err, "a name may be in only one file");
+        rc = tree_refuse(d->tree, d->node, err, "%s %s is already defined in %s",
+                         section_forms[d->section].noun, d->name, err->text);
+    }
+    for (uint32_t i = 0; i < other->count; i++) {
+        f->at = mem_grow(f->at, f->count, &f->cap, sizeof *f->at);
+        f->at[f->count++] = other->at[i];
+    }
+    for (enum section section = 0; section < SECTIONS; section++)
+        f->has[section] |= other->has[section];
+    f->is_strict |= other->is_strict;
+    struct definitions_file *kept = mem_new(1, sizeof *kept);
+    *kept = (struct definitions_file){.tree = other->tree, .joined = f->joined};
+    f->joined = kept;
+    free(other->at);
+    *other = (struct definitions_file){0};
+    return rc != 0 ? rc : sort_and_check(f, err);
 }
 
 void file_release(struct definitions_file *f)
@@ -276,11 +305,15 @@ void file_release(struct definitions_file *f)
     }
     free(f->at);
     tree_free(f->tree);
+    for (struct definitions_file *kept; (kept = f->joined); free(kept)) {
+        f->joined = kept->joined;
+        tree_free(kept->tree);
+    }
 }
 
-int file_blame(const struct definitions_file *f, const struct definition *d, struct err *err)
+int file_blame(const struct definition *d, struct err *err)
 {
-    return tree_refuse(f->tree, d->node, err, "%s %s: %s", section_forms[d->section].noun, d->name,
+    return tree_refuse(d->tree, d->node, err, "%s %s: %s", section_forms[d->section].noun, d->name,
                        err->text);
 }
 

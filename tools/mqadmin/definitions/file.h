@@ -22,6 +22,7 @@ struct defined_rule {
 /* One entry of a section. Several may have the same name, if they are for different broker groups. */
 struct definition {
     enum section section;
+    const struct tree *tree; /* that of its file */
     const struct json *node;
     char *name;
     char *settings; /* canonical.h */
@@ -30,11 +31,14 @@ struct definition {
     char *password; /* It is NULL until passwords_load has run, and without a reference. */
 };
 
+/* The definitions of one file, or after file_join of several. */
 struct definitions_file {
     struct tree *tree;
-    struct definition *at; /* FILE_FOR_APPLY sorts them by section and name. */
+    struct definitions_file *joined; /* It keeps the trees of the other files. */
+    struct definition *at;           /* FILE_FOR_APPLY sorts them by section and name. */
     uint32_t count, cap;
     bool has[SECTIONS];
+    bool is_strict; /* It has formatVersion 2, so harm is refused, and not only announced. */
 };
 
 enum file_purpose {
@@ -45,6 +49,8 @@ enum file_purpose {
 /* Parses a text from user_file.h. `path` is lent, and begins each error. Release `out` in any case. */
 int file_parse(const char *path, struct str text, enum file_purpose purpose, struct definitions_file *out,
                struct err *err) MUSTCHECK;
+/* Moves all of `other` into `f`, also after an error. Both are for apply. No name may be in both. */
+int file_join(struct definitions_file *f, struct definitions_file *other, struct err *err) MUSTCHECK;
 /* Frees what the file holds, and wipes its passwords. A zeroed one is allowed. */
 void file_release(struct definitions_file *f);
 
@@ -56,7 +62,7 @@ const char *file_find_rule(const struct definition *d, const char *field);
 /* Returns true if the entry names this broker group, or none. */
 bool file_is_for(const struct definition *d, struct str broker);
 /* Puts the entry's line and name before the text of `err`, and returns ERR_INVALID. */
-int file_blame(const struct definitions_file *f, const struct definition *d, struct err *err);
+int file_blame(const struct definition *d, struct err *err);
 /* Writes the object of admin/plans/definitions.h. */
 void file_write_json(const struct definitions_file *f, struct jw *w);
 

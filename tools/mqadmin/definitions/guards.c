@@ -1,40 +1,14 @@
-/* guards.c - the checks of apply, beside those that every plan for topics has (admin/plans/topic_effects.h). */
+/* guards.c - finds the steps that a broker would refuse halfway through, or that would lock the caller out. */
 #include "tools/mqadmin/definitions/guards.h"
 
 #include "admin/plans/accounts.h"
-#include "admin/plans/deletion.h"
+#include "admin/plans/effects.h"
 #include "admin/plans/groups.h"
 #include "admin/plans/topics.h"
 #include "admin/scaling/inventory.h"
 #include "common/protocol/internal_names.h"
-#include "common/protocol/lite.h"
-#include "common/protocol/reserve_time.h"
-#include "tools/mqadmin/definitions/present.h"
-
-#define NEEDS_PRUNE "; that needs --prune, which also deletes what the file does not list"
 
 /* ---- topics ---- */
-
-/* What the checks need to know of a topic's value. */
-struct policy {
-    int64_t read_queues, kept_minutes, lite_minutes;
-    bool is_compacted, is_ordered;
-};
-
-static struct policy policy_of(const char *value)
-{
-    struct json_doc *doc = value_parse(value);
-    const struct json *topic = json_root(doc), *attributes = json_get(topic, "attributes");
-    int64_t lite_minutes = json_get_i64(attributes, ATTR_LITE_EXPIRATION, 0);
-    struct policy policy = {.read_queues = json_get_i64(topic, "readQueueNums", 0),
-                            .kept_minutes = reserve_kept_minutes_of(attributes),
-                            .lite_minutes = lite_minutes > 0 ? lite_minutes : INT64_MAX,
-                            .is_compacted = str_is(json_get_str(attributes, "cleanup.policy"), "COMPACTION"),
-                            .is_ordered = json_get_bool(topic, "order", false) ||
-                                          str_is(json_get_str(attributes, "message.type"), "FIFO")};
-    json_free(doc);
-    return policy;
-}
 
 /* Where the key may not ask, the broker itself refuses a retention that it cannot keep. */
 static struct share_names list_groups_without_archive(const struct plan *p)
@@ -53,57 +27,42 @@ static struct share_names list_groups_without_archive(const struct plan *p)
     return names;
 }
 
-static int refuse_retention(const char *broker, struct err *err)
+/* Brokers ignore a wrong value that an earlier release has stored. */
+static struct str spell(const struct model_row *row, const struct json *settings, char text[MODEL_TEXT_SIZE])
 {
-    return err_set(err, ERR_INVALID,
-                   "reserve.time and compaction need an archive (archiveUrl), and %s has none", broker);
+    return str_of(model_check(row, model_value(row->id, settings), text, NULL) == 0 ? text : row->usual);
+}
+
+/* `before` is NULL for a new topic. */
+static int check_rows(const char *before, const char *after, const char *broker, bool has_archive,
+                      struct err *err)
+{
+    if (!before && has_archive)
+        return 0;
+    struct json_doc *had = value_parse(before), *gets = value_parse(after);
+    int rc = 0;
+    for (const struct model_row *row = model_rows(MODEL_TOPIC); row && rc == 0; row = model_next(row)) {
+        char from[MODEL_TEXT_SIZE], to[MODEL_TEXT_SIZE];
+        if (!(row->flags & (MODEL_FIXED | MODEL_NEEDS_ARCHIVE)))
+            continue;
+        struct str wanted = spell(row, json_root(gets), to);
+        if (str_eq(wanted, spell(row, json_root(had), from)))
+            continue;
+        if (before && row->flags & MODEL_FIXED)
+            rc = err_set(err, ERR_INVALID, "%s can be chosen only when a topic is created", row->name);
+        else if (!has_archive && row->flags & MODEL_NEEDS_ARCHIVE && !str_is(wanted, row->usual))
+            rc = err_set(err, ERR_INVALID,
+                         "reserve.time and compaction need an archive (archiveUrl), and %s has none", broker);
+    }
+    json_free(had);
+    json_free(gets);
+    return rc;
 }
 
 static bool is_system_topic(const struct plan *p, const char *topic, const char *broker)
 {
     struct own_topics own = {json_get_str(p->args, "cluster"), str_of(broker), STR(TOPIC_TRACE)};
     return internal_is_closed(internal_topic(str_of(topic), &own), INTERNAL_DELETE);
-}
-
-/* A group that has joined must not get an ordered topic by the way. Without messages, there is no order to break. */
-static int check_spreading(struct plan *p, const struct step *s, struct err *err)
-{
-    uint32_t at = 0;
-    for (const struct route_broker *b; (b = plan_next_group(p, &at));) {
-        const struct step *holder =
-            steps_find(p, p->count, (struct step_key){SECTION_TOPICS, s->topic, b->name, ""});
-        struct deletion all = {.topic = str_of(s->topic)};
-        int rc = holder && holder->before ? deletion_ask(p, b->name, &all, 1, err) : 0;
-        free(all.readers);
-        if (rc != 0)
-            return rc;
-        if (all.messages != 0)
-            return err_set(err, ERR_INVALID,
-                           "it is ordered, and adding it to %s would move its keys: list the "
-                           "groups that are to have it under brokers",
-                           s->broker);
-    }
-    return 0;
-}
-
-static int check_topic(const struct comparison *c, const struct step *s, const struct definition *d,
-                       bool has_archive, struct err *err)
-{
-    struct policy had = policy_of(s->before), gets = policy_of(s->after);
-    if (is_system_topic(c->plan, s->topic, s->broker))
-        return err_set(err, ERR_INVALID, "the brokers keep this name for themselves");
-    if (s->before && had.is_compacted != gets.is_compacted)
-        return err_set(err, ERR_INVALID, "cleanup.policy can be chosen only when a topic is created");
-    if (!has_archive && gets.kept_minutes != RESERVE_DEFAULT && gets.kept_minutes != had.kept_minutes)
-        return refuse_retention(s->broker, err);
-    if (!s->before)
-        return gets.is_ordered && !json_get(d->node, "brokers") ? check_spreading(c->plan, s, err) : 0;
-    if (!c->prunes && gets.read_queues < had.read_queues)
-        return err_set(err, ERR_INVALID, "queues would go with their messages" NEEDS_PRUNE);
-    if (!c->prunes && (deletion_minutes_may_shorten(had.kept_minutes, gets.kept_minutes) ||
-                       gets.lite_minutes < had.lite_minutes))
-        return err_set(err, ERR_INVALID, "messages may expire sooner" NEEDS_PRUNE);
-    return 0;
 }
 
 static int check_static(const struct comparison *c, const struct definition *d,
@@ -113,8 +72,8 @@ static int check_static(const struct comparison *c, const struct definition *d,
         return err_set(err, ERR_INVALID, "the brokers keep this name for themselves");
     for (uint32_t i = 0; i < without_archive->count; i++)
         if (file_is_for(d, str_of(without_archive->at[i])) &&
-            policy_of(d->settings).kept_minutes != RESERVE_DEFAULT)
-            return refuse_retention(without_archive->at[i], err);
+            check_rows(NULL, d->settings, without_archive->at[i], false, err) != 0)
+            return ERR_INVALID;
     return static_queues_check(c, d, err);
 }
 
@@ -169,12 +128,14 @@ static int check_user(const struct comparison *c, const struct step *s, const st
 static int check_listed(const struct comparison *c, const struct step *s, const struct definition *d,
                         const struct share_names *without_archive, struct err *err)
 {
+    if (s->kind == &topic_kind
+            ? is_system_topic(c->plan, s->topic, s->broker)
+            : s->kind == &group_kind && internal_is_closed(internal_group(str_of(s->group)), INTERNAL_WRITE))
+        return err_set(err, ERR_INVALID, "the brokers keep this name for themselves");
     if (s->kind == &topic_kind)
-        return check_topic(c, s, d, !share_names_has(without_archive, s->broker), err);
+        return check_rows(s->before, s->after, s->broker, !share_names_has(without_archive, s->broker), err);
     if (s->kind == &user_kind)
         return check_user(c, s, d, err);
-    if (s->kind == &group_kind && internal_is_closed(internal_group(str_of(s->group)), INTERNAL_WRITE))
-        return err_set(err, ERR_INVALID, "the brokers keep this name for themselves");
     if (s->kind == &rule_kind && !s->after && !c->prunes)
         return err_set(err, ERR_INVALID, "its rule %s would go" NEEDS_PRUNE,
                        steps_key(s).rule + strlen(FIELD_RULE));
@@ -183,10 +144,11 @@ static int check_listed(const struct comparison *c, const struct step *s, const 
 
 int guards_check(const struct comparison *c, const struct static_changes *statics, struct err *err)
 {
-    const char *absent = present_absent_member(c->plan);
+    const struct cluster_member *absent = members_first_absent(&c->plan->members);
     if (absent && c->prunes)
         return err_set(err, ERR_IO,
-                       "--prune cannot count what broker group %s would lose, because it is down", absent);
+                       "--prune cannot count what broker group %s would lose, because it is down",
+                       absent->group.name);
     if (c->prunes && c->file.count == 0)
         return err_set(err, ERR_INVALID,
                        "the file defines nothing, so --prune would delete everything in its sections");
@@ -198,13 +160,13 @@ int guards_check(const struct comparison *c, const struct static_changes *static
             continue;
         const struct definition *d = steps_definition(&c->file, s);
         if (d && check_listed(c, s, d, &without_archive, err) != 0)
-            rc = file_blame(&c->file, d, err);
+            rc = file_blame(d, err);
         else if (!d && s->kind == &group_kind)
             rc = check_unused(c->plan, s, err);
     }
     for (uint32_t i = 0; i < statics->count && rc == 0; i++)
         if (check_static(c, statics->at[i].topic, &without_archive, err) != 0)
-            rc = file_blame(&c->file, statics->at[i].topic, err);
+            rc = file_blame(statics->at[i].topic, err);
     share_names_clear(&without_archive);
     return rc;
 }

@@ -1,4 +1,4 @@
-/* guards.h - refuses, before the first change, what is unsafe and what a broker would refuse halfway through. */
+/* guards.h - refuses, before the first change, what cannot be finished. admin/plans/effects.h judges what does harm. */
 #ifndef TOOLS_MQADMIN_DEFINITIONS_GUARDS_H
 #define TOOLS_MQADMIN_DEFINITIONS_GUARDS_H
 

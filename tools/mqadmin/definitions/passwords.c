@@ -69,7 +69,7 @@ int passwords_load(struct definitions_file *f, const char *path, struct err *err
             continue;
         secret_held();
         if ((file ? read_file(d, path, file->text, err) : read_variable(d, variable->text, err)) != 0)
-            return file_blame(f, d, err);
+            return file_blame(d, err);
     }
     return 0;
 }

@@ -8,8 +8,6 @@
 #include "admin/plans/topics.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
-#include "tools/mqadmin/cli/ask.h"
-#include "tools/mqadmin/cli/planning.h"
 
 static int load_members(struct plan *p, struct err *err)
 {
@@ -18,18 +16,16 @@ static int load_members(struct plan *p, struct err *err)
     return 0;
 }
 
-int present_open(struct admin *a, struct plan **out, struct err *err)
+int present_open(struct admin *a, struct planning *out, struct err *err)
 {
-    struct admin_out args;
-    planning_begin(&args);
-    planning_put(a, &args, "cluster", 'c');
-    jw_put_bool(&args.w, "discard", admin_has(a, 'D'));
-    jw_put_bool(&args.w, "replacesAttributes", true);
-    jw_end_object(&args.w);
-    struct plan_context context = {.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX, .shares = true};
-    int rc = plan_make(&context, load_members, admin_out_text(&args), out, err);
-    bld_drop(&args.text);
-    return rc;
+    *out = (struct planning){
+        .runner = {.context.shares = true, .preview = load_members, .asks = EFFECT_WIDENS_ACCESS}};
+    planning_begin(&out->args);
+    planning_put(a, &out->args, "cluster", 'c');
+    jw_put_bool(&out->args.w, "grant", admin_value_named(a, 'G', "grant"));
+    jw_put_bool(&out->args.w, "replacesAttributes", true);
+    planning_open(a, out);
+    return runner_plan(&out->runner, err);
 }
 
 int present_load(struct plan *p, const bool sections[SECTIONS], struct err *err)
@@ -50,14 +46,6 @@ int present_load(struct plan *p, const bool sections[SECTIONS], struct err *err)
     }
     steps_sort(p);
     return plan_read(p, p->count, err); /* It reads nothing, but reports a plan that is too large. */
-}
-
-const char *present_absent_member(const struct plan *p)
-{
-    for (uint32_t i = 0; i < p->members.count; i++)
-        if (p->members.at[i].is_absent)
-            return p->members.at[i].group.name;
-    return NULL;
 }
 
 /* ---- comparing ---- */
@@ -97,14 +85,38 @@ static int load_retiring(struct comparison *c, struct err *err)
     return 0;
 }
 
-/* The lists lack internal names, dead letters, and all that absent members have. So these are asked for by name. */
+/* Without --prune, a key that may list only its own topics and groups is enough: load_listed reads them by name. */
+static int load_lists(struct comparison *c, struct err *err)
+{
+    int rc = 0;
+    for (enum section section = 0; section <= SECTION_ROLES && rc == 0; section++) {
+        bool wanted[SECTIONS] = {0};
+        wanted[section] = c->file.has[section] || (section == SECTION_ROLES && c->file.has[SECTION_USERS]);
+        rc = wanted[section] ? present_load(c->plan, wanted, err) : 0;
+        if (rc != 0 && section <= SECTION_GROUPS && !c->prunes &&
+            asker_was_denied(c->plan->context.site.asker))
+            rc = 0;
+        steps_sort(c->plan);
+    }
+    return rc;
+}
+
+/* The lists lack internal names, dead letters, and all that absent members have. So these are asked for by name. The
+ * lists of accounts are whole. */
 static int load_listed(struct comparison *c, struct err *err)
 {
     uint32_t first = c->plan->count;
-    steps_add_missing(c->plan, &c->file);
+    steps_add_missing(c->plan, first, &c->file, false);
     int rc = plan_read(c->plan, first, err);
+    steps_add_missing(c->plan, first, &c->file, true);
     steps_sort(c->plan);
-    return rc;
+    return rc != 0 ? rc : plan_read(c->plan, c->plan->count, err);
+}
+
+/* Neighbours at one broker group are read together. */
+static int compare_brokers(const void *a, const void *b)
+{
+    return strcmp(((const struct step *)a)->broker, ((const struct step *)b)->broker);
 }
 
 /* A group that is deleted takes its retries, dead letters and offsets along. */
@@ -123,6 +135,9 @@ static int add_topics_of_deleted_groups(struct comparison *c, struct err *err)
         }
     }
     p->drops_offsets = true;
+    if (p->count == first)
+        return 0;
+    qsort(p->steps + first, p->count - first, sizeof *p->steps, compare_brokers);
     int rc = plan_read(p, first, err);
     steps_sort(p);
     return rc;
@@ -153,8 +168,8 @@ int present_compare(struct comparison *c, uint32_t *hidden, struct err *err)
 {
     for (uint32_t i = 0; i < c->file.count; i++)
         if (check_brokers(c->plan, &c->file.at[i], err) != 0)
-            return file_blame(&c->file, &c->file.at[i], err);
-    int rc = present_load(c->plan, c->file.has, err);
+            return file_blame(&c->file.at[i], err);
+    int rc = load_lists(c, err);
     rc = rc != 0 ? rc : load_listed(c, err);
     if (rc == 0 && c->file.has[SECTION_TOPICS])
         rc = load_retiring(c, err);

@@ -7,14 +7,13 @@
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/planning.h"
-#include "tools/mqadmin/definitions/present.h"
 
 static int count_queues(const struct plan *p, const char *topic, uint32_t *count, struct err *err)
 {
     struct static_layout layout;
     int rc = static_layout_load(p->context.site, p->cluster, topic, &layout, err);
     for (uint32_t id = 0; id < layout.mapping.queue_count; id++)
-        *count += static_layout_last(&layout, id) || present_absent_member(p);
+        *count += static_layout_last(&layout, id) || members_first_absent(&p->members);
     static_layout_release(&layout);
     return rc;
 }

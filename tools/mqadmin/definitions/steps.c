@@ -68,16 +68,15 @@ static void add_entry(struct plan *p, uint32_t sorted, const struct definition *
     }
 }
 
-void steps_add_missing(struct plan *p, const struct definitions_file *f)
+void steps_add_missing(struct plan *p, uint32_t sorted, const struct definitions_file *f, bool of_accounts)
 {
-    uint32_t sorted = p->count, at = 0;
+    uint32_t at = 0;
     for (const struct route_broker *b; (b = plan_next_group(p, &at));) {
-        if (!plan_selects_broker(p, b))
-            continue;
         /* The catalogue does not show the accounts of a member that is down. */
-        enum section end = plan_is_absent(p, b->name) ? SECTION_ROLES : SECTIONS;
-        for (uint32_t i = 0; i < f->count && f->at[i].section < end; i++)
-            if (file_is_for(&f->at[i], str_of(b->name)))
+        if (!plan_selects_broker(p, b) || (of_accounts && plan_is_absent(p, b->name)))
+            continue;
+        for (uint32_t i = 0; i < f->count; i++)
+            if ((f->at[i].section >= SECTION_ROLES) == of_accounts && file_is_for(&f->at[i], str_of(b->name)))
                 add_entry(p, sorted, &f->at[i], b->name);
     }
 }

@@ -21,8 +21,9 @@ struct step_key steps_key(const struct step *s);
 void steps_sort(struct plan *p);
 /* Searches the first `count` steps, which are sorted. Returns NULL if none has the key. */
 const struct step *steps_find(const struct plan *p, uint32_t count, struct step_key key);
-/* Adds an empty step for all that the file has and the sorted plan lacks. */
-void steps_add_missing(struct plan *p, const struct definitions_file *f);
+/* Adds an empty step for each of the file's roles and users, or else of its other entries, that the first `sorted`
+ * steps lack. */
+void steps_add_missing(struct plan *p, uint32_t sorted, const struct definitions_file *f, bool of_accounts);
 /* Returns the step's entry, or NULL. That of a static topic is for all groups, because its queues can move. */
 const struct definition *steps_definition(const struct definitions_file *f, const struct step *s);
 /* Returns true if the member `key` of a value is this word. */

@@ -24,14 +24,13 @@
 #define EXIT_DRIFT     3
 
 #define CLUSTER_OPTION {'c', "clusterName", OPT_VALUE, "brokers of this cluster only"}
-#define COMPARISON_OPTIONS                                                                  \
-    {'f', "filename", OPT_REQUIRED, "the definitions, in YAML or JSON; -: standard input"}, \
+#define COMPARISON_OPTIONS                                                                               \
+    {'f', "filename", OPT_REQUIRED | LIST_FILES, "the definitions, in YAML or JSON; -: standard input"}, \
         {'c', "clusterName", OPT_VALUE, "the cluster (the only one)"}
 
-static int read_file(const struct admin *a, enum file_purpose purpose, struct definitions_file *out,
+static int read_file(const char *path, enum file_purpose purpose, struct definitions_file *out,
                      struct err *err)
 {
-    const char *path = admin_value(a, 'f');
     struct str text;
     if (user_file_read_once(path, FILE_MAX_BYTES, &text, err) != 0)
         return err_set(err, ERR_INVALID, "%s: %s", path, err->text);
@@ -40,17 +39,29 @@ static int read_file(const struct admin *a, enum file_purpose purpose, struct de
     return rc != 0 ? rc : passwords_load(out, path, err);
 }
 
+static int read_files(const struct admin *a, struct definitions_file *out, struct err *err)
+{
+    int rc = read_file(a->files[0], FILE_FOR_APPLY, out, err);
+    for (uint32_t i = 1; i < a->file_count && rc == 0; i++) {
+        struct definitions_file next = {0};
+        rc = read_file(a->files[i], FILE_FOR_APPLY, &next, err);
+        rc = rc != 0 ? rc : file_join(out, &next, err);
+        file_release(&next);
+    }
+    return rc;
+}
+
 static int check_all_running(const struct admin *a, const struct plan *p, struct err *err)
 {
-    const char *absent = present_absent_member(p);
-    return absent ? err_set(err, ERR_IO, "a whole broker group is down: %s", absent)
+    const struct cluster_member *absent = members_first_absent(&p->members);
+    return absent ? err_set(err, ERR_IO, "a whole broker group is down: %s", absent->group.name)
                   : absent_check(admin_site(a), admin_value(a, 'c'), NULL, err);
 }
 
 /* ---- diff and apply ---- */
 
-typedef int comparison_fn(struct admin *a, struct comparison *c, const struct static_changes *statics,
-                          struct err *err);
+typedef int comparison_fn(struct admin *a, struct comparison *c, struct runner *r,
+                          const struct static_changes *statics, struct err *err);
 
 static void print_notices(const struct comparison *c, uint32_t hidden_passwords)
 {
@@ -71,24 +82,26 @@ static int compare_and(struct admin *a, comparison_fn *then, struct err *err)
     struct comparison c = {.prunes = admin_has(a, 'P'), .caller = credentials_of(asker_loop(a->asker))};
     struct static_changes statics = {0};
     uint32_t hidden_passwords = 0;
-    int rc = read_file(a, FILE_FOR_APPLY, &c.file, err);
-    rc = rc != 0 ? rc : present_open(a, &c.plan, err);
+    struct planning planning = {0};
+    int rc = read_files(a, &c.file, err);
+    rc = rc != 0 ? rc : present_open(a, &planning, err);
+    c.plan = planning.runner.plan;
     rc = rc != 0 ? rc : present_compare(&c, &hidden_passwords, err);
     rc = rc != 0 ? rc : static_queues_find(&c, &statics, err);
     if (rc == 0) {
         print_notices(&c, hidden_passwords);
-        rc = then(a, &c, &statics, err);
+        rc = then(a, &c, &planning.runner, &statics, err);
     }
     free(statics.at);
     share_names_clear(&c.spared);
     share_names_clear(&c.retiring);
-    plan_free(c.plan);
+    planning_release(&planning);
     file_release(&c.file);
     return rc;
 }
 
-static int show_changes(struct admin *a, struct comparison *c, const struct static_changes *statics,
-                        struct err *err)
+static int show_changes(struct admin *a, struct comparison *c, struct runner *r,
+                        const struct static_changes *statics, struct err *err)
 {
     uint32_t count = differences_report(a, c->plan, statics);
     if (check_all_running(a, c->plan, err) != 0)
@@ -96,12 +109,16 @@ static int show_changes(struct admin *a, struct comparison *c, const struct stat
     a->exit_status = count > 0 ? EXIT_DRIFT : EXIT_SUCCESS;
     if (count == 0) {
         report_note(a, "No differences.\n");
-    } else if (carry_out_prepare(c, statics, err) != 0) {
-        escape_fprintf(stderr, "mqadmin: apply would refuse this: %s\n", err->text);
-    } else {
+        return 0;
+    }
+    int rc = carry_out_prepare(c, r, statics, err);
+    if (rc == 0) {
         effects_print_deletions(&(struct admin){.dry_run = true}, c->plan);
+        effects_print_widening(r);
         planning_warn(c->plan);
     }
+    if (rc != 0 || runner_refuse(r, r->refuses, err) != 0)
+        escape_fprintf(stderr, "mqadmin: apply would refuse this: %s\n", err->text);
     return 0;
 }
 
@@ -117,15 +134,18 @@ static const struct admin_verb diff_verb = {
     VERB_READS | VERB_NAMESRV | VERB_ONE_CLUSTER,
     {COMPARISON_OPTIONS, {'P', "prune", OPT_FLAG, "also show what apply --prune would delete"}}};
 
-static int make_changes(struct admin *a, struct comparison *c, const struct static_changes *statics,
-                        struct err *err)
+static int make_changes(struct admin *a, struct comparison *c, struct runner *r,
+                        const struct static_changes *statics, struct err *err)
 {
-    int rc = carry_out_prepare(c, statics, err);
+    int rc = carry_out_prepare(c, r, statics, err);
     if (rc != 0)
         return rc;
     uint32_t count = differences_report(a, c->plan, statics);
-    effects_print_deletions(a, c->plan);
-    rc = a->dry_run ? 0 : carry_out(c, statics, err);
+    a->dry_run |= runner_refuse(r, r->refuses, err) != 0; /* The counts are then worded as a preview. */
+    runner_show(r);
+    if (runner_seek_consent(r, err) != 0)
+        return ERR_INVALID;
+    rc = a->dry_run ? 0 : carry_out(c, r, statics, err);
     planning_warn(c->plan);
     report_field(a, NULL, "applied");
     report_bool(a, rc == 0 && !a->dry_run);
@@ -156,7 +176,8 @@ static const struct admin_verb apply_verb = {
     {COMPARISON_OPTIONS,
      {'P', "prune", OPT_FLAG,
       "delete what the file's sections lack; allow fewer queues and a shorter retention"},
-     DISCARD_OPTION}};
+     DISCARD_OPTION,
+     {'G', "grant", OPT_FLAG, "allow it to widen access, even where that was revoked"}}};
 
 /* ---- exportDefinitions ---- */
 
@@ -183,10 +204,11 @@ static int print_yaml(struct admin *a, struct err *err)
     if (admin_has(a, 'f') || admin_has(a, 't') || a->json)
         return err_set(err, ERR_INVALID,
                        "--yaml prints the whole cluster on standard output: leave out -f, -t and --json");
-    struct plan *p = NULL;
+    struct planning planning = {0};
     enum section end = SECTIONS;
     int rc = connection_choose_cluster(a, err);
-    rc = rc != 0 ? rc : present_open(a, &p, err);
+    rc = rc != 0 ? rc : present_open(a, &planning, err);
+    struct plan *p = planning.runner.plan;
     rc = rc != 0 ? rc : check_all_running(a, p, err);
     rc = rc != 0 ? rc : load_all(a, p, &end, err);
     struct bld text = bld_of(ADMIN_OUT_MAX);
@@ -198,7 +220,7 @@ static int print_yaml(struct admin *a, struct err *err)
             rc = err_set(err, ERR_IO, "the output is incomplete: %s", strerror(text.full ? EFBIG : errno));
     }
     bld_drop(&text);
-    plan_free(p);
+    planning_release(&planning);
     return rc;
 }
 
@@ -258,14 +280,13 @@ static void report_import(struct admin *a, const struct plan *p)
 static int import_definitions(struct admin *a, struct err *err)
 {
     struct definitions_file file = {0};
-    if (read_file(a, FILE_FOR_IMPORT, &file, err) != 0) {
+    if (read_file(admin_value(a, 'f'), FILE_FOR_IMPORT, &file, err) != 0) {
         file_release(&file);
         return err->code;
     }
     struct admin_out args;
     planning_begin(&args);
     planning_put(a, &args, "cluster", 'c');
-    jw_put_bool(&args.w, "discard", admin_has(a, 'D'));
     jw_put_bool(&args.w, "keysChecked", true);
     struct admin_out text; /* The file may be nested as deeply as one writer allows. */
     admin_out_begin(&text);

@@ -10,23 +10,35 @@
 
 #define EXIT_DIFFERS 3
 
-static int make_plan(struct admin *a, struct equalization *e, struct err *err)
+struct comparing {
+    struct planning planning;
+    struct equalization found;
+};
+
+static int make_plan(struct admin *a, struct comparing *c, struct err *err)
 {
     const char *list = admin_has(a, 'N') ? admin_value(a, 'N') : "";
-    struct admin_out args;
-    planning_begin(&args);
-    planning_put(a, &args, "from", 'f');
-    jw_put_array(&args.w, "names");
+    struct admin_out *args = &c->planning.args;
+    *c = (struct comparing){.planning.runner = {.context.arg = &c->found,
+                                                .preview = preview_equalize,
+                                                .refuses = EFFECT_DISCARDS}};
+    planning_begin(args);
+    planning_put(a, args, "from", 'f');
+    jw_put_array(&args->w, "names");
     for (struct str name; admin_next_item(&list, ",", &name);)
-        jw_str(&args.w, name);
-    jw_end_array(&args.w);
-    jw_end_object(&args.w);
-    int rc = equalize_plan(&(struct plan_context){.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX},
-                           admin_out_text(&args), e, err);
-    bld_drop(&args.text);
-    if (rc == 0 && admin_has(a, 'N') && !json_first(e->plan->args, "names"))
+        jw_str(&args->w, name);
+    jw_end_array(&args->w);
+    planning_open(a, &c->planning);
+    int rc = runner_plan(&c->planning.runner, err);
+    if (rc == 0 && admin_has(a, 'N') && !json_first(c->found.plan->args, "names"))
         return err_set(err, ERR_INVALID, "--names is empty; leave it out to take all objects");
     return rc;
+}
+
+static void release(struct comparing *c)
+{
+    equalize_release(&c->found);
+    planning_release(&c->planning);
 }
 
 static void show_changes(struct admin *a, const struct equalization *e, const char *key)
@@ -70,56 +82,57 @@ static void warn_of_omissions(const struct equalization *e)
 }
 
 /* A member may keep a value, such as its last Super user, so the groups are compared again. */
-static int apply(struct admin *a, const struct equalization *e, struct err *err)
+static int apply(struct admin *a, struct comparing *c, struct err *err)
 {
     static const struct column columns[] = {{"#Follows Later", "brokerName", 0}, {0}};
-    struct share_names following = {0};
-    struct equalization rest = {0};
-    int rc = equalize_apply(e, &following, err);
-    if (following.count > 0 || a->json)
+    const struct share_names *following = &c->found.plan->following;
+    struct comparing rest = {0};
+    int rc = runner_apply(&c->planning.runner, err);
+    if (following->count > 0 || a->json)
         report_table(a, "following", columns);
-    for (uint32_t i = 0; i < following.count; i++)
-        report_text(a, following.at[i]);
+    for (uint32_t i = 0; i < following->count; i++)
+        report_text(a, following->at[i]);
     rc = rc != 0 ? rc : make_plan(a, &rest, err);
     if (rc == 0) {
         report_note(a, "%s\n",
-                    rest.count > 0 ? "These differences remain:"
-                    : e->count > 0 ? "Done."
-                                   : "Nothing to do.");
-        show_changes(a, &rest, "remaining");
-        a->exit_status = rest.count > 0 ? EXIT_DIFFERS : 0;
+                    rest.found.count > 0 ? "These differences remain:"
+                    : c->found.count > 0 ? "Done."
+                                         : "Nothing to do.");
+        show_changes(a, &rest.found, "remaining");
+        a->exit_status = rest.found.count > 0 ? EXIT_DIFFERS : 0;
     }
-    equalize_release(&rest);
-    share_names_clear(&following);
+    release(&rest);
     return rc;
 }
 
-static int run_plan(struct admin *a, const struct equalization *e, struct err *err)
+static int run_plan(struct admin *a, struct comparing *c, struct err *err)
 {
-    bool is_wanted = admin_has(a, 'y') && !a->dry_run, lacks_consent = e->discards && !admin_has(a, 'D');
-    a->dry_run = !is_wanted || lacks_consent;
+    const struct equalization *e = &c->found;
+    bool is_wanted = admin_has(a, 'y') && !a->dry_run;
+    int rc = runner_seek_consent(&c->planning.runner, err);
+    a->dry_run = !is_wanted || rc != 0;
     show_changes(a, e, "changes");
     effects_print_deletions(a, e->plan);
     warn_of_omissions(e);
-    if (!a->dry_run)
-        return apply(a, e, err);
     if (is_wanted)
-        return err_set(err, ERR_INVALID,
-                       "nothing was changed: stored messages may expire, and --discard gives them up");
+        return rc != 0 ? rc : apply(a, c, err);
+    bool discards = false;
+    for (uint32_t i = 0; i < e->plan->count; i++)
+        discards |= effects_of(e->plan, &e->plan->steps[i]) & EFFECT_DISCARDS;
     if (e->count == 0)
         report_note(a, "Nothing to do.\n");
     else
         report_note(a, "Nothing was changed. To apply this plan, give --yes%s.\n",
-                    e->discards ? " --discard" : "");
+                    discards ? " --discard" : "");
     return 0;
 }
 
 static int equalize_groups(struct admin *a, struct err *err)
 {
-    struct equalization e;
-    int rc = make_plan(a, &e, err);
-    rc = rc != 0 ? rc : run_plan(a, &e, err);
-    equalize_release(&e);
+    struct comparing c;
+    int rc = make_plan(a, &c, err);
+    rc = rc != 0 ? rc : run_plan(a, &c, err);
+    release(&c);
     return rc;
 }
 

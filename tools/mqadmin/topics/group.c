@@ -306,7 +306,8 @@ static const struct admin_verb delete_sub_group_verb = {
     VERB_CHANGES | VERB_OF_CLUSTER | VERB_SHARES,
     {TARGET_OPTIONS,
      {'g', "groupName", OPT_REQUIRED, "consumer group"},
-     {'r', "removeOffset", OPT_VALUE, "true: delete its offsets (false)"}}};
+     {'r', "removeOffset", OPT_VALUE, "true: delete its offsets (false)"},
+     DISCARD_OPTION}};
 
 const struct admin_subject group_verbs = {"Consumer groups",
                                           {&update_sub_group_verb, &update_sub_group_list_verb,

@@ -170,7 +170,6 @@ static int update_topic(struct admin *a, struct err *err)
     jw_put_i64(&c.args.w, "graceMs", grace_s * 1000);
     jw_put_bool(&c.args.w, "keepOrder", admin_has(a, 'K'));
     jw_put_bool(&c.args.w, "force", admin_has(a, 'F'));
-    jw_put_bool(&c.args.w, "discard", admin_has(a, 'D'));
     rc = planning_run_direct(a, &c, err);
     bool is_ordinary = rc == 0 && topics_static_queues(c.runner.plan->steps->after) == 0;
     if (is_ordinary && t.order)
@@ -250,7 +249,6 @@ int admin_submit_list(struct admin *a, plan_preview *preview, const char *done, 
 {
     struct planning c = {.runner.preview = preview, .before = done, .after = " success."};
     planning_begin(&c.args);
-    jw_put_bool(&c.args.w, "discard", admin_has(a, 'D'));
     int rc = files_read_list(a, "list", &c.args.w, err);
     rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
     planning_release(&c);
@@ -334,7 +332,8 @@ static const struct admin_verb delete_topic_verb = {
     delete_topic,
     VERB_CHANGES | VERB_NAMESRV | VERB_OF_TOPIC | VERB_SHARES,
     {{'t', "topic", OPT_REQUIRED, "topic name"},
-     {'c', "clusterName", OPT_REQUIRED, "from all brokers of this cluster"}}};
+     {'c', "clusterName", OPT_REQUIRED, "from all brokers of this cluster"},
+     DISCARD_OPTION}};
 
 const struct admin_subject topic_change_verbs = {"Changing topics",
                                                  {&update_topic_verb, &resize_status_verb,

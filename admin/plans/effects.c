@@ -1,0 +1,133 @@
+/* effects.c - works out the effects of a step, and refuses those that lack consent; see effects.h. */
+#include "admin/plans/effects.h"
+
+#include <inttypes.h>
+
+#include "admin/plans/accounts.h"
+#include "admin/plans/named.h"
+#include "common/auth/rules.h"
+
+/* ---- values ---- */
+
+static bool is_named(const struct step *s, const char *kind)
+{
+    return strcmp(s->kind->name, kind) == 0;
+}
+
+static unsigned judge_rule(const struct step *s)
+{
+    struct rule before, after;
+    return model_rule_effects(accounts_rule_of(s->before, &before), accounts_rule_of(s->after, &after));
+}
+
+/* Brokers count only what goes with queues or by a reserve.time. */
+static unsigned judge_rows(enum model_kind kind, const struct step *s)
+{
+    struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
+    unsigned effects = 0;
+    for (const struct model_row *row = model_rows(kind); row; row = model_next(row)) {
+        unsigned own = model_row_effects(row, json_root(before), json_root(after));
+        bool is_counted = row->id == ROW_READ_QUEUES || row->id == ROW_RESERVE_TIME;
+        effects |= own | (own & EFFECT_LOSES_MESSAGES && !is_counted ? EFFECT_DISCARDS : 0);
+    }
+    json_free(before);
+    json_free(after);
+    return effects;
+}
+
+/* Nobody can tell a new user from one that was deleted, or a new password from one that was revoked. */
+static unsigned judge_values(const struct step *s)
+{
+    static const char *const kinds[MODEL_KINDS] = {
+        [MODEL_TOPIC] = "topic", [MODEL_GROUP] = "group", [MODEL_QUOTA] = "quota", [MODEL_USER] = "user"};
+    unsigned effects =
+        s->password || (is_named(s, "user") && s->after && !s->before) ? EFFECT_WIDENS_ACCESS : 0;
+    if (value_equal(s->before, s->after))
+        return effects;
+    if (is_named(s, "rule"))
+        return judge_rule(s);
+    for (enum model_kind kind = 0; kind < MODEL_KINDS && s->after && (s->before || s->is_before_unknown);
+         kind++)
+        if (kinds[kind] && is_named(s, kinds[kind]))
+            effects |= judge_rows(kind, s);
+    return effects;
+}
+
+/* ---- stored messages ---- */
+
+bool effects_waits_for_readers(const struct plan *p, const struct json *row)
+{
+    return str_is(json_get_str(row, "cause"), "queues") && json_get_i64(row, "kept", 0) <= 0 &&
+           plan_warns(p, "retires") && !plan_warns(p, "queuesUnread");
+}
+
+/* Sets *kept to the messages that a policy keeps in the queues that go. */
+static unsigned judge_deletions(const struct plan *p, const struct step *s, int64_t *kept)
+{
+    struct json_doc *rows = value_parse(s->deletions);
+    unsigned effects = s->is_implied ? EFFECT_STRAYS : 0;
+    for (const struct json *row = json_root(rows)->first; row; row = row->next) {
+        struct str cause = json_get_str(row, "cause");
+        bool is_wanted = json_get_i64(row, "kept", -1) != 0 || json_get_i64(row, "unread", -1) != 0;
+        if ((is_wanted || str_is(cause, "retention")) && !effects_waits_for_readers(p, row))
+            effects |= EFFECT_DISCARDS;
+        if (str_is(cause, "queues") && (*kept = json_get_i64(row, "kept", 0)) > 0)
+            effects |= EFFECT_DROPS_KEPT_QUEUES;
+    }
+    json_free(rows);
+    return effects;
+}
+
+/* ---- all effects ---- */
+
+unsigned effects_of(const struct plan *p, const struct step *s)
+{
+    int64_t kept;
+    if (s->result == STEP_NOT_TRIED)
+        return 0;
+    return judge_values(s) | (s->deletions ? judge_deletions(p, s, &kept) : 0) |
+           (s->breaks_order ? EFFECT_MOVES_KEYS | (s->is_implied ? EFFECT_STRAYS : 0) : 0);
+}
+
+unsigned effects_unconsented(const struct plan *p, const struct step *s)
+{
+    unsigned effects = effects_of(p, s);
+    if (effects && json_get_bool(p->args, "discard", false))
+        effects &= ~(EFFECT_DISCARDS | EFFECT_DROPS_KEPT_QUEUES | (s->after ? 0u : EFFECT_STRAYS));
+    if (effects && json_get_bool(p->args, "grant", false))
+        effects &= ~(unsigned)EFFECT_WIDENS_ACCESS;
+    return effects;
+}
+
+int effects_refuse(const struct plan *p, const struct step *s, unsigned effects, struct err *err)
+{
+    int64_t kept = 0;
+    effects &= effects_unconsented(p, s);
+    if (effects & EFFECT_LOSES_MESSAGES)
+        return err_set(err, ERR_INVALID, "%s" NEEDS_PRUNE,
+                       value_member(s->after, "readQueueNums") < value_member(s->before, "readQueueNums")
+                           ? "queues would go with their messages"
+                           : "messages may expire sooner");
+    if (effects & EFFECT_DROPS_KEPT_QUEUES && judge_deletions(p, s, &kept))
+        return err_set(err, ERR_INVALID,
+                       "the topic's policy keeps %" PRId64
+                       " messages in the queues that would go, and --discard gives them up. "
+                       "To save them, first lower only the write queues and run mqrecover restore-topic "
+                       "--carry (%s on %s)",
+                       kept, s->topic, s->broker);
+    if (effects & EFFECT_STRAYS)
+        return err_set(
+            err, ERR_INVALID,
+            s->after
+                ? "it is ordered, and adding it to %s would move its keys: list the groups that are to have "
+                  "it under brokers"
+                : "it also has messages on %s: add that group under brokers, or give them up with --discard",
+            s->broker);
+    if (effects & EFFECT_DISCARDS)
+        return err_set(err, ERR_INVALID, "stored messages may %s, and --discard gives them up (%s on %s)",
+                       s->after ? "expire" : "still be wanted", s->topic, s->broker);
+    if (effects & EFFECT_WIDENS_ACCESS)
+        return err_set(err, ERR_INVALID, "access may be widened, and --grant allows that (%s on %s)",
+                       named_name(s), s->broker);
+    return 0;
+}
