@@ -531,7 +531,9 @@ install_help = install -D -m 644 /dev/null $(DESTDIR)$2 && $(CROSS_EMULATOR) $(B
 
 SCRIPTS    := mqinit mqshutdown mqtls
 # The pages keep their places, so that the links between them work.
-MONITORING := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/provisioning/*/*.yml notify/*.py))
+# The other Compose files need images that only the source can build.
+COMPOSE    := one-broker.yaml one-group.yaml three-groups.yaml parts.yaml console.yaml monitoring.yaml balancer.Dockerfile haproxy.cfg
+DATA_FILES := $(wildcard $(addprefix deploy/,prometheus/*.* grafana/*.* grafana/provisioning/*/*.yml notify/*.py $(COMPOSE:%=compose/%)))
 install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix= as usual
 	install -d $(DESTDIR)$(bindir) $(DESTDIR)$(libdir)/pkgconfig $(DESTDIR)$(includedir)
 	$(if $(PROGRAMS),install -m 755 $(PROGRAMS) deploy/mqshutdown $(DESTDIR)$(bindir))
@@ -542,7 +544,7 @@ install: all $(if $(CLIENT_HEADER),$(B)/lib/ledgermq.pc) ## DESTDIR= and prefix=
 	deploy/install-manual.sh $(DESTDIR)$(docdir)
 	$(call install_help,bash,$(bashdir)/mqadmin)
 	$(call install_help,zsh,$(zshdir)/_mqadmin)
-	for f in $(MONITORING:deploy/%=%); do \
+	for f in $(DATA_FILES:deploy/%=%); do \
 	  install -D -m $$(test -x deploy/$$f && echo 755 || echo 644) deploy/$$f $(DESTDIR)$(datadir)/ledgermq/$$f || exit; \
 	done
 	tar -C deploy -c rocketmq-home | tar -x --no-same-owner -C $(DESTDIR)$(datadir)/ledgermq

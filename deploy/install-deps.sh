@@ -7,7 +7,7 @@
 # skipped without it), demo (make demo-orders, demo-scores), clients
 # (make check-clients, check-conformance, chaos LOAD=java), sdks (make check-sdks), peers (make bench-peers),
 # console (make check-console), lint (make lint), promtool (one test
-# of make check, which is skipped without it), image and balancer (deploy/compose/Dockerfile), deb (make deb),
+# of make check, which is skipped without it), image (deploy/compose/Dockerfile), deb (make deb),
 # kubernetes (tests/kubernetes/run.sh), dist (make dist), musl (tests/system/toolchains.sh),
 # engine, junit and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py),
 # proxies (tests/system/behind-proxies.py), sites (tests/system/sites/real_clients.py),
@@ -116,7 +116,6 @@ sites    vde-switch             cmd vde_switch
 sites    vde-wirefilter         cmd wirefilter
 proxies  nginx-light            cmd nginx
 proxies  haproxy                cmd haproxy
-balancer haproxy                cmd haproxy
 deb      debhelper              cmd dh
 deb      dpkg-dev               cmd dpkg-buildpackage
 dist     gcc-aarch64-linux-gnu  cmd aarch64-linux-gnu-gcc

@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 sdks=tests/clients/sdks
 tar -c --exclude=docs/site --exclude=__pycache__ LICENSE README.md README.zh-CN.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs \
     client/ledgermq.h client/examples client/python/README.md console/api/openapi.yaml bench/peers/README.md bench/peers/results \
-    deploy/compose/README.md deploy/compose/haproxy.cfg deploy/helm/ledgermq/values.yaml tests/clients/spring/pom.xml \
+    deploy/compose/haproxy.cfg deploy/helm/ledgermq/values.yaml tests/clients/spring/pom.xml \
     $sdks/java/Hello.java $sdks/go/hello/main.go $sdks/python/hello.py $sdks/node/hello.js $sdks/rust/src/bin/hello.rs \
     $sdks/rust/Cargo.toml | tar -x --no-same-owner -C "$folder"
 

@@ -64,14 +64,5 @@ EXPOSE 9876 10909 10911 10912
 ENTRYPOINT ["/home/rocketmq/rocketmq-5.5.0/bin/docker-entrypoint.sh"]
 CMD ["dummy"]
 
-# The load balancer that keeps a group's address: Debian's HAProxy.
-FROM ${BASE} AS ledgermq-balancer
-COPY deploy/install-deps.sh /tmp/
-RUN /tmp/install-deps.sh balancer && rm -rf /var/lib/apt/lists/*
-COPY deploy/compose/haproxy.cfg /etc/haproxy/haproxy.cfg
-USER haproxy
-HEALTHCHECK --interval=2s --timeout=2s CMD ["bash", "-c", ": </dev/tcp/127.0.0.1/10911"]
-CMD ["haproxy", "-W", "-db", "-f", "/etc/haproxy/haproxy.cfg"]
-
 # What is built when no target is named.
 FROM ledgermq

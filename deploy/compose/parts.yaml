@@ -6,7 +6,8 @@ services:
     restart: unless-stopped
     environment: {NAMESRV_ADDR: "namesrv:9876"}
 
-  # It builds the image, which the brokers use as well. Clients outside ask at port 9876 of ADDRESS. That is port 9877 here, and who
+  # Unless a released one is loaded, it builds the image, which the brokers use as well.
+  # Clients outside ask at port 9876 of ADDRESS. That is port 9877 here, and who
   # asks there is told the brokers' addresses outside (docs/internals/design/network.md).
   namesrv:
     extends: {service: program}
@@ -21,8 +22,7 @@ services:
   balancer:
     restart: unless-stopped
     build:
-      context: ../..
-      dockerfile: deploy/compose/Dockerfile
-      target: ledgermq-balancer
+      context: .
+      dockerfile: balancer.Dockerfile
       args: {BASE: "${BASE:-debian:12-slim}"}
     environment: {PREFIX: ""}

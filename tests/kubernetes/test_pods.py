@@ -51,10 +51,9 @@ def documented_lines(page, words):
 
 
 def run_as_operator(release, lines):
-    """Runs shell lines beside the chart, with the release's namespace as the default."""
+    """Runs shell lines beside the packaged chart, with the release's namespace as the default."""
     home = WORK / f"{release.namespace}-operator"
-    shutil.copytree(TOP / "deploy/helm", home / "deploy/helm", dirs_exist_ok=True)
-    run(f"{TOOLS}/helm", "package", home / "deploy/helm/ledgermq", "--destination", home)
+    run(f"{TOOLS}/helm", "package", TOP / "deploy/helm/ledgermq", "--destination", home)
     config = shutil.copy(KUBECONFIG, home / "kubeconfig")
     shell = "env", "-C", home, f"KUBECONFIG={config}", f"PATH={TOOLS}:{os.environ['PATH']}", "bash", "-euc"
     run(*shell, f"kubectl config set-context --current --namespace={release.namespace}")

@@ -38,7 +38,7 @@ readme() {
     must "BODY: hello, ledger"
     at_most "image, MB" "$(docker image inspect -f '{{.Size}}' ledgermq | awk '{ print $1 / 1e6 }')" "$image_max_mb"
 
-    documented 'docker compose' | bash -eux
+    docker compose -f deploy/compose/one-group.yaml up -d --wait
     at_most "memory of the cluster, MiB" "$(memory_mib)" $memory_max_mib
     docker compose -f deploy/compose/one-group.yaml down -v
 

@@ -23,8 +23,8 @@ rocketmq_image_max_mb=40
 make_base() {
     local packages
     find_mirror
-    packages=$(awk '/^(build|image|balancer) / { print $2 }' deploy/install-deps.sh | paste -sd,)
-    http_proxy=$proxy mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus,rpm" \
+    packages=$(awk '/^(build|image) / { print $2 }' deploy/install-deps.sh | paste -sd,)
+    http_proxy=$proxy mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus,rpm,haproxy" \
         --customize-hook='chroot "$1" systemctl disable haproxy' \
         --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$work/base.tar" "$mirror" && mv "$work/base.tar" "$1"
 }
@@ -49,7 +49,7 @@ if [ "${1:-}" != --inside ]; then
     ROOTS=${ROOTS:-$work/roots}
     mkdir -p "$ROOTS"
     # Named by what is in it: a kept image would lack a package that the build has come to need.
-    BASE_TAR=$ROOTS/base-rpm-$(grep -E '^(build|image|balancer) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
+    BASE_TAR=$ROOTS/base-rpm-$(grep -E '^(build|image) ' deploy/install-deps.sh | cksum | cut -d' ' -f1).tar
     export BASE_TAR
     prepare "$@"
     { [ "$*" = dev ] || [ -e "$BASE_TAR" ] || make_base "$BASE_TAR"; } >"$work/base.log" 2>&1 &

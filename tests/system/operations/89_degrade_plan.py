@@ -1,18 +1,12 @@
 #!/usr/bin/env python3
-"""docs/operate/outages.md is done as it is written, from top to bottom, in one shell.
+"""The library's settings in docs/operate/outages.md spool, and its commands for an outage work.
 
-  ```sh          typed
-  ```text        lines that the block before prints, among others; "..." stands for anything, and blanks for any number of them
-  ```properties  settings of the library: a producer that has them, and nobody to send to, spools
+installed/25_outage_drill.py follows the page's drill."""
 
-Only the directory of the programs, and that of the spool, are replaced. Then the commands of "On the day" are typed, too."""
-
-import contextlib
 import json
 import os
 import pathlib
 import re
-import signal
 import subprocess
 import sys
 import time
@@ -23,36 +17,9 @@ from manual import read_section
 from selection import long_case
 
 PAGE = pathlib.Path(TOP, "docs/operate/outages.md").read_text()
-STEP = re.compile(r"^```sh\n(.*?)^```\n(?:```text\n(.*?)^```\n)?", re.MULTILINE | re.DOTALL)
 SETTINGS = re.compile(r"^```properties\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 BIN = os.path.abspath(os.environ["BIN"])
 NAMESRV_ADDR = "127.0.0.1:9876;127.0.0.1:30911;127.0.0.1:31011"
-BETWEEN = "---- next step"
-
-
-def type_all(root, steps):
-    """What each step has printed."""
-    script = f"echo {BETWEEN}\n".join(commands for commands, _ in steps).replace("$PWD/build/release/bin", BIN)
-    env = os.environ | {"RUN_DIR": f"{root}/drill", "TMPDIR": root, "no_proxy": "*"}
-    shown = pathlib.Path(root, "shown.log")
-    with open(shown, "w") as out:
-        shell = subprocess.Popen(["bash", "-e", "-c", script], cwd=TOP, env=env, stdout=out, stderr=out, start_new_session=True)
-    try:
-        assert shell.wait(timeout=4 * WAIT_S) == 0, shown.read_text()
-    finally:
-        if shell.returncode != 0:
-            with contextlib.suppress(ProcessLookupError):
-                os.killpg(shell.pid, signal.SIGKILL)
-            subprocess.run([f"{TOP}/deploy/cluster.sh", "stop", "--name", "drill"], env=env, check=False)
-    return shown.read_text().split(BETWEEN)
-
-
-def steps_and_drill(root):
-    steps = STEP.findall(PAGE)
-    for (commands, wanted), printed in zip(steps, type_all(root, steps), strict=True):
-        for line in wanted.splitlines():
-            pattern = ".*".join(" +".join(map(re.escape, part.split(" "))) for part in line.split("..."))
-            assert re.search(f"^{pattern}$", printed, re.MULTILINE), f"{commands}does not print {line}:\n{printed}"
 
 
 def library_settings(root):
@@ -154,4 +121,4 @@ def on_the_day(root):
 
 
 if __name__ == "__main__":
-    sys.exit(run([(f.__name__, f) for f in (steps_and_drill, library_settings, on_the_day)]))
+    sys.exit(run([(f.__name__, f) for f in (library_settings, on_the_day)]))
