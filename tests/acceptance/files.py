@@ -214,26 +214,6 @@ def image(arch, root):
     serve(root, machine, programs, [bundle])
 
 
-def beside_system_openssl(root):
-    """An application loads its own OpenSSL before or after the wheel's client library, and both work."""
-    output("/usr/bin/python3", "-m", "venv", f"{root}/venv")
-    output(f"{root}/venv/bin/pip", "install", "--no-index", release_file(X86, "whl"))
-    authority = Authority(root)
-    folder = authority.namesrv().path
-    tls = {"tls.server.mode": "enforcing", "tls.server.certPath": f"{folder}/cert.pem", "tls.server.keyPath": f"{folder}/key.pem"}
-    broker = Replica(root)
-    broker.settings |= tls | {"namesrvAddr": "127.0.0.1:19460", "tls.enable": "true", "tls.client.trustCertPath": authority.cert}
-    Daemon(root, "mqnamesrv", 19460, **tls).start()
-    until(broker.start().ready, "the broker is ready")
-    write(Path(root, "tls.properties"), f"tls.client.authServer=true\ntls.client.trustCertPath={authority.cert}\n")
-    program = """
-with ledgermq.Client("127.0.0.1:19460", tlsConfigFile="tls.properties") as client:
-    client.send("Hello", hashlib.sha256().hexdigest())
-assert ssl.create_default_context().cert_store_stats()["x509_ca"] > 100"""
-    for modules in "hashlib, ssl, ledgermq", "ledgermq, hashlib, ssl":
-        output(f"{root}/venv/bin/python", "-Ic", f"import {modules}{program}", cwd=root, LEDGERMQ_LIBRARY="")
-
-
 def version(arch, root):
     if arch not in ARCHS:
         return TODAY
@@ -279,8 +259,6 @@ if __name__ == "__main__":
     for arch in ARCHS:
         cases += [(f"{case.__name__}_{arch}", functools.partial(case, arch))
                   for case in (contents, private_libraries, empty_root, image)]
-    if X86 in ARCHS:
-        cases += [("beside_system_openssl", beside_system_openssl)]
     if ARM in ARCHS:
         cases += [("crc_instructions", crc_instructions)]
         cases += [(f"store_from_{pair[0]}", functools.partial(store_moves, *pair)) for pair in ((X86, ARM), (ARM, X86))]

@@ -4,8 +4,10 @@
 #   tests/acceptance/machines.sh [CASE...]     as root, after `make dist deb`; all cases, or those named:
 #
 #   archive, rpm, deb   it is installed and runs as services; the packages are upgraded and removed
-#   image               it is loaded, and runs a broker on a read-only root file system
+#   image               it is loaded, and runs a broker on a read-only root file system, and the released Compose files
 #   rocketmq_image      it is loaded, and runs a Compose file of RocketMQ's users
+#
+# Each case also follows the operator's procedures, with TLS and a bucket. BIN is the tarball's, and MANUAL its manual.
 set -euo pipefail
 exposure_max=3
 
@@ -14,8 +16,34 @@ prepare() { :; }
 # shellcheck source=tests/system/lib/engine.sh
 source "$(dirname "$0")/../system/lib/engine.sh"
 
+# operate_services FILES COMMANDS: a new machine has that folder, and is installed by these commands.
+operate_services() {
+    start_machine "$1:/files:ro"
+    printf 'cd /files\n%s\n' "$2" | on_machine
+    nsenter --net --target "$(docker inspect -f '{{.State.Pid}}' machine)" tests/acceptance/services.py
+    docker rm -f machine
+}
+
+# operate_image IMAGE UID [OPTION...]: each program runs in a container of its own. mqinit is the administrator's.
+operate_image() {
+    local bin=$work/$1/bin name
+    mkdir -p "$bin"
+    ln -s "$BIN"/{mqinit,mqtls} "$bin"
+    ln -s "$BIN/../share" "$bin/.."
+    for name in mqadmin mqbroker mqnamesrv mqrecover; do
+        install /dev/stdin "$bin/$name" <<SCRIPT
+#!/bin/sh
+chown -fR $2:$2 .
+exec docker run --rm --label operated --network host --cap-drop ALL -e LEDGERMQ_PROFILE -v "\$PWD:\$PWD" -w "\$PWD" ${*:3} $1 $name "\$@"
+SCRIPT
+    done
+    BIN=$bin tests/system/installed/95_bucket.py
+    docker ps -q -f label=operated | xargs docker rm -fv
+}
+
 deb() {
     local name exposure
+    operate_services "$top/build/release/deb" "$(documented 'apt-get install')"
     start_machine "$top/build/release/deb:/files:ro"
     on_machine <<'MACHINE' | tee "$work/shown"
 dpkg -i $(ls /files/*.deb | grep -v dbgsym)
@@ -74,12 +102,13 @@ MACHINE
 
 # install_and_serve WORDS: installs by the documented block with these words. A C program then uses the services.
 install_and_serve() {
+    local commands
+    # Debian's glibc and systemd are in no RPM database.
+    commands=$(echo 'rpm() { command rpm --nodeps "$@"; }' && documented sha256sum && documented "$1")
+    operate_services "$top/build/dist/files" "$commands"
     start_machine "$top/build/dist/files:/files:ro"
     {
-        echo 'cd /files'
-        echo 'rpm() { command rpm --nodeps "$@"; }' # Debian's glibc and systemd are in no RPM database.
-        documented sha256sum
-        documented "$1"
+        printf 'cd /files\n%s\n' "$commands"
         cat <<'MACHINE'
 manual=$(dirname "$(command -v mqbroker)")/../share/doc/ledgermq
 cp "$manual/examples/broker-n0.conf" /etc/ledgermq/RaftNode00.conf
@@ -97,7 +126,7 @@ MACHINE
 }
 
 archive() {
-    install_and_serve 'tar -x'
+    install_and_serve 'tar -xf ledgermq-*-"'
     docker rm -f machine
 }
 
@@ -123,7 +152,7 @@ MACHINE
 
 image() {
     local name
-    documented 'docker load' | env -C build/dist/files bash -eux | tee "$work/shown"
+    documented 'docker load -i' | env -C build/dist/files bash -eux | tee "$work/shown"
     name=$(sed -n 's/^Loaded image: //p' "$work/shown")
     docker run -d --name released --read-only --cap-drop ALL -e NAMESRV_ADDR=localhost:9876 -e TZ=Asia/Shanghai "$name"
     docker exec -d released mqnamesrv
@@ -133,12 +162,22 @@ image() {
     must "uid=999(ledgermq) gid=999(ledgermq)"
     must "times are local, UTC+08:00"
     docker rm -fv released
+
+    mkdir "$work/download"
+    ln -s "$top"/build/dist/files/* "$work/download"
+    documented 'docker compose' | env -C "$work/download" bash -eux
+    COMPOSE_FILE=$(printf '%s:' "$work"/download/*/share/ledgermq/compose/{one-group,console}.yaml)
+    export COMPOSE_FILE=${COMPOSE_FILE%:}
+    docker compose up -d --wait
+    eventually "$BIN/mqadmin sendMessage -n 127.0.0.1:9876 -t Hello -p x"
+    docker compose down -v
+    operate_image ledgermq 999 --read-only --tmpfs /tmp:size=64m
 }
 
 rocketmq_image() {
-    documented 'docker load' docs/operate/rocketmq-image.md | env -C build/dist/files bash -eux | tee "$work/shown"
-    docker tag "$(sed -n 's/^Loaded image: //p' "$work/shown")" ledgermq-rocketmq
+    documented 'docker load' docs/operate/rocketmq-image.md | env -C build/dist/files bash -eux
     runs_rocketmq_compose
+    operate_image ledgermq-rocketmq 3000
 }
 
 [ $# -gt 0 ] || set -- archive rpm deb image rocketmq_image

@@ -24,27 +24,50 @@ part() {
     passed=$((passed + p)) failed=$((failed + f)) skipped=$((skipped + s))
 }
 
-# with_programs FOLDER PROGRAM: runs a test outside the source tree, with the installation in that folder.
-with_programs() {
-    part "$1: ${2##*/}" env -C "$work" BIN="$work/$1/bin" "$PWD/.ci/isolated" "$PWD/$2"
+# on_debian PREFIX TEST: runs a test with the programs that are unpacked there, while the source tree is hidden.
+# shellcheck disable=SC2016 # The inner shell expands these.
+on_debian() {
+    part "Debian, $1: ${2##*/}" env -C "$work" BIN="$work/$1/bin" FILES="$work/files" "$PWD/.ci/isolated" \
+        unshare --mount sh -c 'mount -t tmpfs none "$0" && exec "$1"' "$PWD" "$work/$2"
+}
+
+# on_rhel8 KIND PREFIX TEST...: installs a release file in a new root, and runs the tests there.
+on_rhel8() {
+    local root=$work/rhel8 test
+    part "RHEL 8, $1: installation" tests/acceptance/rhel8.sh install "$1" "$root"
+    cp -r "$work/tests" "$root/opt"
+    for test in "${@:3}"; do
+        part "RHEL 8, $1: ${test##*/}" tests/acceptance/rhel8.sh run "$root" env BIN="$2/bin" /opt/python3.11/bin/python3 "/opt/$test"
+    done
+    rm -rf --one-file-system "$root"
+}
+
+# Only the tests leave the source tree. All that they run or read comes from the release files.
+unpack() {
+    local package
+    cp -r --parents tests/{acceptance,system/{installed,lib},chaos/chaos_machines.py,clients/tutorial.py} "$work"
+    install -D -t "$work/files" build/dist/files/*.whl
+    mkdir "$work"/{archive,rpm}
+    tar -xf build/dist/files/ledgermq-*-x86_64.tar.gz --strip-components=1 -C "$work/archive"
+    rpm2archive - <"$(echo build/dist/files/*.x86_64.rpm)" | tar -xz -C "$work/rpm"
+    for package in build/release/deb/*.deb; do dpkg-deb --extract "$package" "$work/deb"; done
 }
 
 part files .ci/isolated tests/acceptance/files.py
 if [[ $ARCHS == *x86_64* ]]; then
     make -s deb
     deploy/check-clients.sh --build tutorial
-    tests/acceptance/rhel8.py fetch
-    mkdir "$work/archive"
-    tar -xf build/dist/files/ledgermq-*-x86_64.tar.gz --strip-components=1 -C "$work/archive"
-    for package in build/release/deb/*.deb; do dpkg-deb --extract "$package" "$work/deb"; done
-    # files.py has shown that the RPM has the archive's files.
-    for job in tests/system/installed/[0-9]*.py; do
-        with_programs archive "$job"
-        with_programs deb/usr "$job"
-    done
-    with_programs archive tests/clients/tutorial.py
-    with_programs archive tests/acceptance/rhel8.py
-    part machines tests/acceptance/machines.sh
+    tests/acceptance/rhel8.sh fetch
+    unpack
+    export MANUAL=$work/archive/share/doc/ledgermq
+    systemd=tests/system/installed/90_systemd.py wheel=tests/acceptance/python_client.py
+    mapfile -t jobs < <(printf '%s\n' tests/system/installed/[0-9]*.py | grep -vxF $systemd)
+    on_rhel8 archive /usr/local "${jobs[@]}" $wheel
+    on_rhel8 rpm /usr "${jobs[@]}"
+    for job in "${jobs[@]}" $wheel; do on_debian deb/usr "$job"; done
+    for prefix in archive rpm/usr deb/usr; do on_debian $prefix $systemd; done
+    on_debian archive tests/clients/tutorial.py
+    part machines env BIN="$work/archive/bin" tests/acceptance/machines.sh
 fi
 echo "$passed passed, $failed failed, $skipped skipped"
 ((failed == 0))

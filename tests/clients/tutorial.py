@@ -19,10 +19,10 @@ sys.path.insert(1, str(TOP / "tests/system/lib"))
 
 from hang_guard import guard  # noqa: E402 (it needs the path)
 from manual import expect_lines, steps_of  # noqa: E402 (it needs the path)
+from shipped import MANUAL  # noqa: E402 (it needs the path)
 
 BIN = Path(os.environ["BIN"]).resolve()
-INSTALLED = BIN.parent / "share/doc/ledgermq"
-TUTORIAL = (INSTALLED if INSTALLED.exists() else TOP) / "docs/tutorial"
+TUTORIAL = MANUAL / "docs/tutorial"
 FILE_NAMES = {"xml": "pom.xml", "properties": "broker.conf"}
 BETWEEN = "---- next step"
 

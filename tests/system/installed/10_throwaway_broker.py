@@ -10,9 +10,7 @@ sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "lib"))
 import brokers
 import dev_broker
 from manual import expect_lines, steps_of
-
-INSTALLED = Path(os.environ["BIN"]).parent / "share/doc/ledgermq"
-MANUAL = INSTALLED if INSTALLED.exists() else Path(brokers.TOP)
+from shipped import MANUAL
 
 
 def throwaway_broker(root):

@@ -9,9 +9,10 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "chaos"))
-from brokers import TOP, run, until
+import shipped
+from brokers import run, until
 from chaos_machines import HOSTS, Net, own_network
-from hosts import BIN, NAMES, UID, Hosts
+from hosts import NAMES, UID, Hosts
 from manual import expect_lines, steps_of
 
 PACKAGE_INSTALLATIONS = 4  # The three servers and the administrator's machine need one command each.
@@ -19,8 +20,7 @@ INSTALL = "tar -cC prod/machines/mq-a.test . | ssh mq-a.test mqinit install - --
 
 
 def documented(page, program):
-    installed = BIN.parent / "share/doc/ledgermq"
-    text = Path(installed if installed.exists() else TOP, "docs", page).read_text().replace("192.0.2.", "10.91.0.")
+    text = shipped.page(page).replace("192.0.2.", "10.91.0.")
     return [step for step in steps_of(text) if re.search(program, step[0])]
 
 
@@ -185,7 +185,7 @@ def bad_input(root):
         ("find", "findutils", "mqinit add-group prod b"), ("flock", "util-linux", "mqinit renew prod"),
         ("cmp", "diffutils", "mqinit install prod/machines/a"), ("tar", "tar", "mqinit install -"),
     ):
-        without = f"unshare -m sh -c 'mount --bind /dev/null $(command -v {program}) && exec {command}'"
+        without = f"unshare -m bash -c 'type -aP {program} | xargs -n1 mount --bind /dev/null && exec {command}'"
         refused(hosts, without, f"{program} is missing: install the package {package}")
     refused(hosts, "flock prod mqinit renew prod", "another mqinit")
     hosts.type("mkdir slow; printf '#!/bin/sh\\nkill $PPID' >slow/mqtls; chmod +x slow/*; cp /usr/local/bin/mqinit slow")

@@ -8,7 +8,8 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from brokers import TOP, run
+import shipped
+from brokers import run
 from catalogue import ADMIN, closed_cluster, send_code
 from closed import write_secretly
 from manual import expect_lines, section, steps_of
@@ -29,7 +30,7 @@ def definitions_in_git(root):
         assert done.returncode == want, done
         return done.stdout
 
-    page = section(Path(TOP, "docs/operate/mqadmin.md").read_text("utf-8"), "Keep definitions in git")
+    page = section(shipped.page("operate/mqadmin.md"), "Keep definitions in git")
     Path(root, "cluster.yaml").write_text(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1])
     shell("mqadmin diff -f cluster.yaml", want=3)
     for commands, shown in steps_of(page):

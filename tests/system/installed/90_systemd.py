@@ -4,10 +4,10 @@
 import os
 import re
 import sys
-from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import TOP, run
+import shipped
+from brokers import run
 from systemd_machine import Machine, control_groups
 
 BROKER = "ledgermq-broker@A"
@@ -68,7 +68,7 @@ def commands_do_not_inherit_the_socket(root):
 
 
 def a_broker_starts_while_its_share_is_away(root):
-    [line] = re.findall(r"`(ReadWritePaths=.*?)`", Path(TOP, "docs/operate/archive.md").read_text())
+    [line] = re.findall(r"`(ReadWritePaths=.*?)`", shipped.page("operate/archive.md"))
     with Machine(root) as machine:
         drop_in(machine, BROKER, line)
         mount = "mount --bind /var/export /mnt/shared"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What the scripts that make whole Debian machines share: this machine's mirror, and the running and counting of cases.
+# What the scripts that make whole machines share: this machine's mirror, the manual's commands, and the running and counting of cases.
 passed=0 failed=0
 
 fail() {
@@ -20,6 +20,12 @@ find_mirror() {
 
 # must WORDS: the last thing that was shown has a line with these words.
 must() { grep -qF -- "$1" "${work:?}/shown" || { echo "not shown: $1"; return 1; }; }
+
+# documented WORDS [PAGE]: the block of that page, or of the installation page, that has these words. MANUAL has docs/.
+documented() {
+    awk -v words="$1" '/^```/ { if (inside && index(block, words)) { printf "%s", block; found = 1 } inside = !inside; block = ""; next }
+        { block = block $0 "\n" } END { exit !found }' "${MANUAL:-.}/${2:-docs/operate/install.md}"
+}
 
 # run_case SUITE NAME: runs that function, prints its verdict, and counts it in `passed` or `failed`.
 run_case() {

@@ -14,7 +14,8 @@ import os
 import ssl
 import subprocess
 
-PROGRAM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../../deploy/tls.sh")
+from shipped import MQTLS
+
 HERE = "127.0.0.1,[::1],localhost"
 ELSEWHERE = "192.0.2.1,elsewhere.example.com"
 VALID, EXPIRED = "30 days", "1 hour ago"
@@ -44,7 +45,7 @@ class Authority:
         self.cert, self.cluster_key = os.path.join(self.path, "ca.pem"), os.path.join(self.path, "cluster-key.json")
 
     def run(self, *args):
-        return subprocess.run([PROGRAM, self.path, *args], capture_output=True, text=True)
+        return subprocess.run([MQTLS, self.path, *args], capture_output=True, text=True)
 
     def make(self, folder, until, *args):
         done = self.run("--until", until, *args)

@@ -119,12 +119,6 @@ memory_mib() {
         awk '{ sum += $1 ~ /GiB/ ? $1 * 1024 : $1 ~ /MiB/ ? $1 : $1 / 1024 } END { print sum }'
 }
 
-# documented WORDS [PAGE]: the block of that page, or of the installation page, that has these words.
-documented() {
-    awk -v words="$1" '/^```/ { if (inside && index(block, words)) { printf "%s", block; found = 1 } inside = !inside; block = ""; next }
-        { block = block $0 "\n" } END { exit !found }' "${2:-docs/operate/install.md}"
-}
-
 # sees_cluster LOG: logs in with the password in it, and asks until the console knows a group. BusyBox is all that it needs.
 sees_cluster() {
     local url=http://127.0.0.1:8082 cookie
@@ -139,7 +133,7 @@ eventually() { timeout "$patience_s" bash -c "until $1; do sleep 0.1; done"; }
 
 # Runs a Compose file with the habits of RocketMQ's users, on the image ledgermq-rocketmq.
 runs_rocketmq_compose() {
-    local admin="build/release/bin/mqadmin" store=$work/rocketmq-store
+    local admin=${BIN:-build/release/bin}/mqadmin store=$work/rocketmq-store
     export COMPOSE_FILE=tests/system/lib/rocketmq-compose.yaml STORE=$store NAMESRV_ADDR=127.0.0.1:9876
     at_most "image, compressed, MB" "$(docker save ledgermq-rocketmq | gzip | wc -c | awk '{ print $1 / 1e6 }')" $rocketmq_image_max_mb
     test "$(docker run --rm ledgermq-rocketmq bash -c 'echo $(id) ~ $PWD $(nohup echo)')" = \

@@ -10,7 +10,8 @@ import signal
 import subprocess
 from pathlib import Path
 
-from brokers import PROCESSES, TOP, until
+import shipped
+from brokers import PROCESSES, until
 from chaos_machines import HOSTS
 from hang_guard import guard
 
@@ -60,7 +61,7 @@ class Hosts:
 
     def __init__(self, root, net):
         self.root, self.exports = Path(root), ""
-        shutil.copytree(f"{TOP}/deploy/systemd", self.root / "units")
+        shutil.copytree(shipped.UNITS, self.root / "units")
         (self.root / "tools").mkdir()
         for name, text in ("ssh", SSH), ("systemctl", SYSTEMCTL):
             (self.root / "tools" / name).write_text(text)
@@ -76,7 +77,7 @@ class Hosts:
         for folder in "etc/ledgermq", "etc/systemd/system", "lib":
             (home / folder).mkdir(parents=True)
         for file in "namesrv.conf", "console.conf":
-            shutil.copy(f"{TOP}/deploy/conf/{file}", home / "etc/ledgermq")
+            shutil.copy(shipped.SETTINGS / file, home / "etc/ledgermq")
         users = {"root": 0, "ledgermq": UID, "ledgermq-console": UID and UID + 1}
         # Debian gives a machine's own name a loopback address.
         known = [f"{'127.0.1.1' if x == name else address} {x}" for x, address in zip(NAMES, HOSTS, strict=False)]

@@ -13,6 +13,7 @@ def choose(installed, source):
 
 
 MANUAL = choose("share/doc/ledgermq", "")
+MQSHUTDOWN = choose("bin/mqshutdown", "deploy/mqshutdown")
 MQTLS = choose("bin/mqtls", "deploy/tls.sh")
 NOTIFIERS = choose("share/ledgermq/notify", "deploy/notify")
 SEPARATE_USERS = choose("share/ledgermq/separate-users.sh", "deploy/sysusers/separate-users.sh")

@@ -10,7 +10,8 @@ import signal
 import subprocess
 from pathlib import Path
 
-from brokers import TOP, until
+import shipped
+from brokers import until
 from hang_guard import guard
 
 SYSTEMD = Path("/lib/systemd/systemd")
@@ -47,7 +48,7 @@ class Machine:
         self.install()
 
     def install(self):
-        root, deploy = self.root, Path(TOP, "deploy")
+        root = self.root
         units = root / "local/lib/systemd/system"
         for folder in "usr", "run", "proc", "sys", "dev", "mnt", "root", "tmp", "var/tmp", "var/lib", "etc/systemd/system":
             (root / folder).mkdir(parents=True)
@@ -57,9 +58,11 @@ class Machine:
         shutil.copytree(os.environ["BIN"], root / "local/bin")
         if (bundled := Path(os.environ["BIN"], "../lib/ledgermq")).exists():
             shutil.copytree(bundled, root / "local/lib/ledgermq")
-        shutil.copytree(deploy / "systemd", units)
-        shutil.copytree(deploy / "sysusers", root / "local/lib/sysusers.d")
-        shutil.copytree(deploy / "conf", root / "etc/ledgermq", ignore=shutil.ignore_patterns("broker-*"))
+        shutil.copytree(shipped.UNITS, units)
+        (root / "local/lib/sysusers.d").mkdir()
+        for file in shipped.SYSUSERS, shipped.SEPARATE_USERS:
+            shutil.copy(file, root / "local/lib/sysusers.d")
+        shutil.copytree(shipped.SETTINGS, root / "etc/ledgermq", ignore=shutil.ignore_patterns("broker-*"))
         for folder in "alternatives", "ssl":
             shutil.copytree(f"/etc/{folder}", root / "etc" / folder, symlinks=True, ignore=shutil.ignore_patterns("private"))
         for name in "systemd-journald.service", "systemd-journald.socket":
