@@ -73,6 +73,7 @@ const struct endpoint routes_api[] = {
     {"GET", "/history", ROLE_VIEWER, .on_loop = series_from_memory, .on_worker = series_ask_prometheus,
      .after = series_from_prometheus},
     {"GET", "/search", ROLE_VIEWER, .on_loop = names_search},
+    {"GET", "/model", ROLE_VIEWER, .on_loop = about_model},
     {"GET", "/capabilities", ROLE_VIEWER, .on_loop = about_capabilities},
     {"GET", "/support", ROLE_VIEWER, .on_loop = about_support, .on_worker = about_support_servers,
      .timeout_ms = DOCTOR_TIMEOUT_MS},

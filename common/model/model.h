@@ -120,6 +120,9 @@ const struct model_row *model_find_field(enum model_kind kind, struct str field)
 /* Writes that name, and returns `text`. */
 const char *model_field(const struct model_row *row, char text[MODEL_TEXT_SIZE]);
 
+/* Writes all rows as the schema Model of console/api/openapi.yaml (describe.c, which names the enums above). */
+void model_describe(struct jw *w);
+
 static inline const char *model_name(enum model_id id)
 {
     return model_row(id)->name;

@@ -7,6 +7,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/diagnostics.h"
+#include "common/model/model.h"
 #include "console/api/cluster.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
@@ -107,6 +108,11 @@ static void write_about(struct api_request *rq, struct jw *w)
 void about_capabilities(struct api_request *rq)
 {
     write_about(rq, reply_json(rq));
+}
+
+void about_model(struct api_request *rq)
+{
+    model_describe(reply_json(rq));
 }
 
 void about_doctor(struct api_request *rq)

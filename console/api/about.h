@@ -7,7 +7,7 @@
 #define DOCTOR_TIMEOUT_MS 60000u /* each server that hangs costs three seconds */
 
 request_step about_doctor; /* on a worker */
-request_step about_capabilities, about_support;
+request_step about_capabilities, about_model, about_support;
 request_step about_support_servers; /* on a worker, and only for an admin */
 
 #endif

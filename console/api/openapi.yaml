@@ -323,6 +323,12 @@ paths:
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Names'}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /model:
+    get:
+      summary: The settings that topics, consumer groups, quotas and users have, and those of retention.
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Model'}}}}
+        default: {$ref: '#/components/responses/Problem'}
   /capabilities:
     get:
       summary: What the brokers can do, and how the console itself is.
@@ -1260,6 +1266,15 @@ components:
         kind: {enum: [topic, group, client, broker]}
         name: {type: string}
         group: {type: string, nullable: true}  # of a client
+    Model:
+      type: object
+      properties:
+        rows:
+          type: array
+          items:  # as in common/model/model.h
+            required: [kind, name, field, type, form, min, max, flags, help]
+            properties: {min: {type: integer}, max: {type: integer}, flags: {type: array, items: {type: string}}}
+            additionalProperties: {type: string}
     Capabilities:
       type: object
       additionalProperties: false

@@ -5,15 +5,28 @@
 // Both also get those first arguments as their last parameter. `labels` renames them.
 
 import {path} from './address.js';
+import {get} from './api.js';
 import {download} from './dialog.js';
 import {HOUR, parseTime, time} from './format.js';
-import {button, field, ready} from './kit.js';
+import {button, facts, field, ready} from './kit.js';
 import {once} from './screen.js';
 import {h} from './view.js';
 import {hasWord, t} from './words.js';
 
-const QUEUES_MAX = 65536;
-const NEW_TOPIC = {readQueueNums: 8, writeQueueNums: 8, perm: 6, order: false, attributes: {}};
+const NEW_QUEUES = 8;
+
+let model;
+
+/** Fetches the settings' names, defaults and ranges, once. No form can be drawn before that. */
+export async function loadModel() {
+    model ??= (await get('/model')).rows;
+}
+
+const rowsOf = (kind, parent) =>
+    model.filter(row => row.kind === kind && row.parent === parent && !row.flags.includes('internal'));
+const rowOf = (kind, name) => rowsOf(kind).find(row => row.name === name);
+const defaultsOf = kind => Object.fromEntries(rowsOf(kind).filter(row => row.default)
+    .map(row => [row.name, row.type === 'word' ? row.default : JSON.parse(row.default)]));
 
 // Windows' shell writes UTF-16. It begins with a byte order mark, or else its first character has a zero byte.
 async function textOf(file) {
@@ -28,7 +41,8 @@ const labelled = (name, control) => field(t(`arg.${name}`), control, hintOf(name
 const input = (name, value, more) =>
     labelled(name, h('input', {name, value, required: true, autocomplete: 'off', spellcheck: 'false', ...more}));
 const number = (name, value, more) => input(name, value, {type: 'number', min: 0, ...more});
-const queues = (name, value) => number(name, value, {min: 1, max: QUEUES_MAX});
+const ranged = (name, value, {min, max}) => number(name, value, {min, max});
+const queues = (name, value) => ranged(name, value, rowOf('topic', 'writeQueueNums'));
 const check = (name, checked) => h('label.inline', h('input', {type: 'checkbox', name, checked}), t(`arg.${name}`));
 const pair = (...fields) => h('.form-pair', fields);
 const optional = {required: false};
@@ -45,6 +59,8 @@ function settingsFields({readQueueNums, writeQueueNums, staticQueues, perm, orde
         select('perm', perm, permissions),
         input('attributes', Object.entries(attributes).map(entry => entry.join('=')).join(', '),
             {...optional, pattern: `${ATTRIBUTE}(,${ATTRIBUTE})*`}),
+        h('details', h('summary', t('arg.knownAttributes')),
+            facts(rowsOf('topic', 'attributes').map(row => [row.name, row.form]))),
         check('order', order),
     ];
 }
@@ -74,11 +90,12 @@ const discardField = ({attributes, staticQueues}, args) =>
 const routeFields = args =>
     pair(number('routePoll', args.routePoll ?? 30), input('ordered', args.ordered, optional));
 
-const NEW_USER = {userType: 'Normal', userStatus: 'enable', roles: []};
+const newUser = () => ({...defaultsOf('user'), roles: []});
 const RULE_ACTIONS = ['Pub', 'Sub', 'Create', 'Update', 'Delete', 'Get', 'List'];
 
 const listOf = text => text.split(/[\s,，]+/).filter(Boolean);
 const accessChoice = (name, chosen, words) => select(name, chosen, words.map(word => [word, t(`access.${word}`)]));
+const userChoice = (name, chosen) => accessChoice(name, chosen, rowOf('user', name).words.split(', '));
 
 // The browser makes the password, so that no response of the console ever has one.
 function generateKey({elements}, passwordName, user = elements.user.reportValidity() && elements.user.value) {
@@ -91,21 +108,20 @@ function generateKey({elements}, passwordName, user = elements.user.reportValidi
 }
 
 function userFields(passwordName, {password, settings}, given) {
-    const {userType, userStatus, roles} = {...NEW_USER, ...given.settings, ...settings};
+    const {userType, userStatus, roles} = {...newUser(), ...given.settings, ...settings};
     const generate = event => generateKey(event.currentTarget.form, passwordName, given.user);
     return [
         input(passwordName, password,
             {type: 'password', autocomplete: 'new-password', required: passwordName === 'password'}),
         h('.row', button(t('access.generate'), generate, {kind: 'small'})),
-        pair(accessChoice('userType', userType, ['Normal', 'Super']),
-            accessChoice('userStatus', userStatus, ['enable', 'disable'])),
+        pair(userChoice('userType', userType), userChoice('userStatus', userStatus)),
         input('roles', roles.join(', '), optional),
     ];
 }
 
 // Only what the user has touched, so that a new password does not enable a user where it is disabled.
 function changedUser({userType, userStatus, roles}, given) {
-    const shown = {...NEW_USER, ...given.settings};
+    const shown = {...newUser(), ...given.settings};
     return Object.fromEntries(Object.entries({userType, userStatus, roles: listOf(roles)})
         .filter(([name, value]) => String(value) !== String(shown[name])));
 }
@@ -142,11 +158,11 @@ export const FORMS = {
         }),
     },
     createGroup: {
-        fields: ({group, settings = {}}) => [
-            input('group', group), number('retryMaxTimes', settings.retryMaxTimes ?? 16),
-            check('consumeMessageOrderly', settings.consumeMessageOrderly),
-            check('consumeBroadcastEnable', settings.consumeBroadcastEnable ?? true),
-        ],
+        fields: ({group, settings}) => {
+            const {retryMaxTimes, ...switches} = {...defaultsOf('group'), ...settings};
+            return [input('group', group), ranged('retryMaxTimes', retryMaxTimes, rowOf('group', 'retryMaxTimes')),
+                ['consumeMessageOrderly', 'consumeBroadcastEnable'].map(name => check(name, switches[name]))];
+        },
         read: values => ({group: values.group, settings: {
             retryMaxTimes: Number(values.retryMaxTimes),
             consumeMessageOrderly: Boolean(values.consumeMessageOrderly),
@@ -154,7 +170,9 @@ export const FORMS = {
         }}),
     },
     createTopic: {
-        fields: args => [input('topic', args.topic), settingsFields({...NEW_TOPIC, ...args.settings})],
+        fields: args => [input('topic', args.topic), settingsFields({
+            readQueueNums: NEW_QUEUES, writeQueueNums: NEW_QUEUES, attributes: {}, ...defaultsOf('topic'),
+            ...args.settings})],
         read: values => ({topic: values.topic, settings: settingsOf(values)}),
     },
     changeTopic: {          // topic
@@ -197,7 +215,7 @@ export const FORMS = {
         fields: ({subject, broker, settings = {}}) => [
             !broker && input('subject', subject, {pattern: '(Topic|User):.+'}),
             // These are text fields, because a number field drops letters and so turns 10m into 10.
-            ['messagesPerSecond', 'bytesPerSecond', 'connections'].map(name => input(name, settings[name], optional)),
+            rowsOf('quota').map(({name}) => input(name, settings[name], optional)),
         ],
         read: ({subject, ...limits}, args) => ({
             subject: subject ?? args.subject,

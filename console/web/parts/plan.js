@@ -14,7 +14,7 @@
 
 import {get, path, post} from './api.js';
 import {dialog, download, toast} from './dialog.js';
-import {FORMS} from './forms.js';
+import {FORMS, loadModel} from './forms.js';
 import {button, facts, failure, field, link, loading, notice} from './kit.js';
 import {redraw} from './screen.js';
 import {needs, session} from './session.js';
@@ -29,7 +29,7 @@ export function openPlan(action, args = {}, {onApplied, complete} = {}) {
     const state = {action, args, given: args, onApplied, form: FORMS[action], openedAt: Date.now()};
     if (!state.form || complete)
         preview(state);
-    show(state);
+    loadModel().then(() => show(state), error => toast(error.detail, 'bad'));
 }
 
 /** A change of the audit log. */

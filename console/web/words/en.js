@@ -556,6 +556,7 @@ export default {
     'arg.writeQueueNums': 'Write queues',
     'arg.perm': 'Permission',
     'arg.attributes': 'Attributes',
+    'arg.knownAttributes': 'All attributes',
     'arg.order': 'An order topic',
     'arg.keepOrder': 'Keep the order of each key, even if nobody consumes in order now',
     'arg.file': 'File',

@@ -539,6 +539,7 @@ export default {
     'arg.writeQueueNums': '写队列数量',
     'arg.perm': '权限',
     'arg.attributes': '属性',
+    'arg.knownAttributes': '全部属性',
     'arg.order': '顺序主题',
     'arg.keepOrder': '即使当前没有顺序消费者，也保持同一 Key 的顺序',
     'arg.file': '文件',
