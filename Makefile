@@ -239,7 +239,7 @@ ifeq ($(FLAVOUR)$(filter -g%,$(CFLAGS))$(TEST_DEBUG),release-g)
 $(B)/obj/%.o: private ALL_CFLAGS += -g1
 endif
 # They hardly optimize code that serves no client, which compiles over a third faster. GCC then gives three kinds of
-# false warnings. The tuned build compiles these objects again.
+# false warnings.
 ifeq ($(NO_LTO)$(LTO)$(WERROR)$(filter -O%,$(CFLAGS)),-O2)
 $(COLD_OBJECTS): private ALL_CFLAGS += -Og -Wno-format-truncation -Wno-maybe-uninitialized -Wno-restrict
 endif
@@ -327,7 +327,16 @@ $(foreach t,$(EXAMPLES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/client/exampl
   $(if $(filter bin/order_payment,$t),$(SQLITE_LIBS)))))
 
 -include $(wildcard $(sort $(OBJECTS:.o=.d)))
-$(sort $(filter $(COLD_OBJECTS),$(OBJECTS))): $(if $(BROKER_LTO),$(B)/lto/flags)
+# The first tuned build replaces all that a demo has compiled, which lacks type information and was not made with -Werror.
+$(sort $(OBJECTS)): $(if $(BROKER_LTO),$(B)/lto/flags)
+
+# `make changed-objects SINCE=COMMIT` compiles the files that have changed, and for a header the source of its name.
+# In a history that is too short, that is all of them.
+ifneq ($(filter changed-objects,$(GOALS)),)
+CHANGED_FILES := $(shell git diff --name-only '$(SINCE)' -- '*.[ch]' 2>/dev/null || git ls-files '*.c')
+.PHONY: changed-objects
+changed-objects: $(filter $(patsubst %,$(B)/obj/%.o,$(basename $(CHANGED_FILES))),$(OBJECTS))
+endif
 
 packages:
 	@deploy/install-deps.sh $(PACKAGES)
