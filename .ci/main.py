@@ -1,8 +1,8 @@
 """Chooses the steps of a run, has them run, and gives the verdict.
 
-  .ci/run            the steps of every run, and those of one turn, which CI_TURN or else the commit's hash chooses
+  .ci/run            the steps of every run, and those of one turn, which CI_TURN or else the count of commits chooses
   .ci/run --list     only names them
-  .ci/run --all      the steps of all turns that have not yet passed on this commit (make check-release)
+  .ci/run --all      the steps of all turns that have not yet passed with today's files (make check-release)
   .ci/run STEP...    these, and the steps that they need (make check-release STEPS="...")
 """
 
@@ -11,13 +11,17 @@ import os
 import shutil
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import NoReturn
 
+from inputs import digest
 from results import saved, summarize
 from scheduler import Scheduler, Step
 from steps import TURNS, Scope, table
 
+COMMITS_PER_TURN = 100  # The fix of a failure is then tested by the same steps, and by no others.
+GIT = "git -c safe.directory='*'"
 NOT_INHERITED = (
     # `make check-release` exports these, and they would send every flavour into one directory.
     "B", "BIN", "FLAVOUR", "RESULTS", "MAKEFLAGS", "MFLAGS", "MAKELEVEL",
@@ -46,15 +50,15 @@ def with_needs(steps: list[Step], names: set[str]) -> list[Step]:
     return [step for step in steps if step.name in names]
 
 
-def choose(arguments: list[str], commit: int) -> tuple[str, list[Step]]:
+def choose(arguments: list[str], commits: int) -> tuple[str, list[Step]]:
     """Returns the title of the run, and its steps."""
-    turn = os.environ.get("CI_TURN") or str(commit % TURNS)
+    rest, drawn = divmod(commits // COMMITS_PER_TURN, TURNS)
+    turn = os.environ.get("CI_TURN") or str(drawn)
     if turn not in map(str, range(TURNS)):
         die(f'CI_TURN is a number from 0 to {TURNS - 1}, not "{turn}"')
     share = f"{int(turn) + 1}/{TURNS}"
     if arguments in ([], ["--list"]):
-        rest = commit // TURNS
-        steps = table(Scope(share, share, f"{rest % 4 + 1}/4", "HEAD~100", f"--turn={rest // 4}"))
+        steps = table(Scope(share, share, f"{rest % 4 + 1}/4", "HEAD~100", f"--turn={commits // COMMITS_PER_TURN}"))
         title, names = f"turn {turn}", {step.name for step in steps if step.turns is None or int(turn) in step.turns}
         own = " ".join(step.name for step in steps if step.turns and step.name in names)
         print(f"{title}: {own}, and part {share} of the unit and system tests with sanitizers")
@@ -70,9 +74,10 @@ def choose(arguments: list[str], commit: int) -> tuple[str, list[Step]]:
 
 
 def unfinished(steps: list[Step], folder: Path) -> list[Step]:
-    """Returns the steps that have not passed with today's command, and all that they need, which may be gone since."""
+    """Returns the steps that have not passed with today's command and files, and all that they need."""
     results = [(step, saved(folder, step.name)) for step in steps]
-    return with_needs(steps, {step.name for step, result in results if result.failed or result.command != step.command})
+    return with_needs(steps, {step.name for step, result in results
+                              if result.failed or (result.command, result.inputs) != (step.command, step.inputs)})
 
 
 def busy_seconds() -> int:
@@ -100,9 +105,9 @@ def main(arguments: list[str]) -> int:
     if arguments in (["-h"], ["--help"]):
         print(__doc__)
         return 0
-    commit = output("git -c safe.directory='*' rev-parse HEAD") or "0"
-    committed = output("git -c safe.directory='*' status --porcelain") == ""
-    title, steps = choose(arguments, int(commit[:7], 16))
+    commit = output(f"{GIT} rev-parse HEAD") or "0"
+    committed = output(f"{GIT} status --porcelain") == ""
+    title, steps = choose(arguments, int(output(f"{GIT} rev-list --count HEAD") or 0))
     names = [step.name for step in steps]
     if arguments == ["--list"]:
         print(*names)
@@ -111,12 +116,13 @@ def main(arguments: list[str]) -> int:
         fcntl.flock(os.open(".ci", os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         die("another run is using this tree's build folders")
-    resumes = arguments == ["--all"] and committed
-    folder = Path("build/check-release", commit) if resumes else Path("build/ci")
-    due = unfinished(steps, folder) if resumes else steps
+    tree = output(f"{GIT} -c core.quotePath=false ls-tree -r HEAD") if arguments == ["--all"] and committed else None
+    steps = [replace(step, inputs=digest(step.name, tree)) for step in steps] if tree else steps
+    folder = Path("build/check-release" if tree else "build/ci")
+    due = unfinished(steps, folder) if tree else steps
     kept = " ".join(step.name for step in steps if step not in due)
     if kept:
-        print(f"{len(steps) - len(due)} steps have passed on this commit. To run them again, remove {folder}")
+        print(f"{len(steps) - len(due)} steps have passed with the same files. To run them again, remove {folder}")
     heading = run(due, folder) + (f"\nsteps that passed in an earlier run: {kept}" if kept else "")
     subject = commit[:12] if committed else "a tree that is not a commit"
     return 0 if summarize(folder, names, heading, f"{title} of {subject}") else 1

@@ -21,6 +21,7 @@ LINE_WIDTH = 300
 
 class Result(NamedTuple):
     command: str = ""
+    inputs: str = ""
     seconds: int = 0
     processor_seconds: int = 0
     passed: int = 0
@@ -88,7 +89,7 @@ def summarize(folder: Path, steps: list[str], heading: str, title: str) -> bool:
     row = "{:<14} {:>7} {:>12} {:>7} {:>7} {:>8}".format
     print(f"==== {heading}", row("step", "seconds", "processor s", "passed", "failed", "skipped"), sep="\n")
     for step, result in results.items():
-        print(row(step, *result[1:]))
+        print(row(step, *result[2:]))
     if never_begun := [step for step in failures if step not in logs]:
         print("steps that could not begin:", *never_begun)
     for step, lines in logs.items():

@@ -33,6 +33,7 @@ class Step:
     packages: str = ""  # Groups of deploy/install-deps.sh.
     turns: Collection[int] | None = None  # None is every run. With no turn, it runs when a step needs it.
     part_of: str = ""  # It is left out of a run that has this step, which proves all that it would.
+    inputs: str = ""  # The release check sets this digest of the files that it uses (inputs.py).
 
 
 def fits(step: Step, running: list[Step]) -> bool:
@@ -79,7 +80,8 @@ class Scheduler:
         process.returncode = os.waitstatus_to_exitcode(status)
         log = log_of(self.folder, step.name)
         counts = judge(log, process.returncode == 0 and not self.stopped)
-        result = Result(step.command, round(time.monotonic() - began), round(usage.ru_utime + usage.ru_stime), *counts)
+        seconds = round(time.monotonic() - began), round(usage.ru_utime + usage.ru_stime)
+        result = Result(step.command, step.inputs, *seconds, *counts)
         result.save(self.folder, step.name)
         self.results[step.name] = result
         print(f"\n==== the output of {step.name}\n{log.read_text(errors='replace').rstrip()}")

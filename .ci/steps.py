@@ -155,6 +155,8 @@ def table(scope: Scope) -> list[Step]:
              needs="deps"),
         Step("docs", IDLE, "make docs", needs="deps", locks="docs", packages="docs"),
         # The warnings of clang do not depend on optimization.
+        Step("clang-changed", IDLE, "make CC=clang B=build/clang CFLAGS=-O0 SINCE=HEAD~100 changed-objects",
+             needs="deps", part_of="clang"),
         Step("clang", IDLE, "make CC=clang B=build/clang CFLAGS=-O0 tests", needs="deps", turns=[6]),
         # These are the seeds that the steps check and long leave out. One hang guard covers them all.
         Step("sim", IDLE,

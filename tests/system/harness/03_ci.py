@@ -12,6 +12,7 @@ from unittest import mock
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [os.path.join(HERE, "../lib"), os.path.join(HERE, "../../../.ci")]
+import inputs  # noqa: E402
 import main  # noqa: E402
 import steps  # noqa: E402
 from brokers import TOP, WAIT_S, run  # noqa: E402
@@ -34,7 +35,11 @@ def small_tree(root, *rows):
     Path(root, "tests").mkdir(exist_ok=True)
     shutil.copy(Path(TOP, "tests/run.sh"), Path(root, "tests"))
     Path(root, ".ci/allowed-skips.txt").write_text("known: | a reason\n")
-    stub(Path(root, "bin/git"), 'case "$*" in *rev-parse*) echo "${COMMIT:-aaa}" ;; *) printf %s "$CHANGES" ;; esac')
+    stub(Path(root, "bin/git"), """case "$*" in
+        *rev-parse*) echo "${COMMIT:-aaa}" ;;
+        *rev-list*) echo 1 ;;
+        *ls-tree*) for file in Makefile $EDITED; do printf 'blob\\t%s\\n' "$file"; done ;;
+        *) printf %s "$CHANGES" ;; esac""")
     stub(Path(root, "bin/unshare"), '[ -z "${NO_NAMESPACES:-}" ]')
     stub(Path(root, "bin/python3"), f'exec {sys.executable} "$@"')
     # On a busy machine the stubs would starve.
@@ -119,7 +124,7 @@ def one_run_has_the_tree(root):
 
 def the_release_check_resumes(root):
     small_tree(root, "'build', ALONE, 'true', ''", "'a', ALONE, os.environ.get('A', 'true')",
-               """'b', ALONE, 'eval "$DOES"', turns=[]""", "'c', ALONE, 'true'")
+               """'b', ALONE, 'eval "$DOES"', turns=[]""", "'sim', ALONE, 'true'")
 
     def check(**env):
         """Returns the steps that began, and the verdict."""
@@ -131,12 +136,16 @@ def the_release_check_resumes(root):
     assert ci(root, "a")[0] == 0  # A named step does not count.
     assert check(DOES="kill -KILL $PPID") == ("build a b", "")
     assert check(DOES="trap 'exit 0' TERM; kill $PPID; while :; do sleep 0.05; done") == ("build b", "aaa: FAILED")
-    assert check(DOES="exit 1") == ("build b c", "aaa: FAILED")
+    assert check(DOES="exit 1") == ("build b sim", "aaa: FAILED")
     assert check() == ("build b", "aaa: PASSED")
     assert check() == ("", "aaa: PASSED")
     assert check(A="echo another command") == ("build a", "aaa: PASSED")
-    assert check(COMMIT="bbb") == ("build a b c", "bbb: PASSED")
-    assert check(CHANGES=" M Makefile") == ("build a b c", "a tree that is not a commit: PASSED")
+    assert check(COMMIT="bbb") == ("build a", "bbb: PASSED")
+    assert check(COMMIT="ccc") == ("", "ccc: PASSED")
+    assert check(EDITED="docs/faq.md tests/unit/test_a.c tests/sim/README.md") == ("build a b", "aaa: PASSED")
+    for path in "tests/sim/main.c", "broker/main.c", "tests/lib/a.h":
+        assert check(EDITED=path) == ("build a b sim", "aaa: PASSED")
+    assert check(CHANGES=" M Makefile") == ("build a b sim", "a tree that is not a commit: PASSED")
 
 
 def turns_cover_everything(_root):
@@ -159,9 +168,14 @@ def turns_cover_everything(_root):
         check_scope(chosen, f"{turn + 1}/14", "HEAD~100")
         assert set(chosen) >= EVERY_RUN and "java49 java5" in (chosen.get("clients") or chosen["clients-all"]), chosen
         assert len({"clients", "clients-all"} & set(chosen)) == len({"asan-corpus", "fuzz"} & set(chosen)) == 1, chosen
+        assert len({"clang", "clang-changed"} & set(chosen)) == 1, chosen
         assert {"histories", "conformance"} & set(chosen) == {"conformance" if turn % 2 else "histories"}, chosen
     assert set().union(*turns) == names
-    assert set(commands("--all")) == names - {"histories", "clients", "asan-corpus"}
+    assert set(commands("--all")) == names - {"histories", "clients", "asan-corpus", "clang-changed"}
+    assert {name for listed in inputs.USES for name in listed.split()} <= names
+    assert {part for parts in inputs.USES.values() for part in parts.split()} <= set(inputs.PARTS)
+    with mock.patch.dict(os.environ, CI_TURN=""):
+        assert [main.choose([], commits)[0] for commits in (100, 199, 200, 1500)] == ["turn 1", "turn 1", "turn 2", "turn 1"]
     check_scope(commands("--all"), "1/1", "")
     assert all(name in commands("--all")["tsan-system"] for name in ("sites/20_standbys.py", "long/20_reading.sh"))
     assert "SEED=151 SIM_CHECK_COUNT=850 " in commands("--all")["sim"]  # The step long ends with seed 150.
