@@ -28,10 +28,20 @@ static inline double figure_time(uint64_t ms)
     return figure_if(ms > 0, ms);
 }
 
+/* Of a count that is negative for "unknown". */
+static inline double figure_count(int64_t count)
+{
+    return figure_if(count >= 0, (uint64_t)count);
+}
+
+static inline double figure_or_zero(double figure)
+{
+    return is_known(figure) ? figure : 0;
+}
+
 static inline double figure_in(const struct json *object, const char *key)
 {
-    int64_t value = json_get_i64(object, key, -1);
-    return figure_if(value >= 0, (uint64_t)value);
+    return figure_count(json_get_i64(object, key, -1));
 }
 
 /* These three go by what is known: the result is unknown only if both are. */

@@ -16,12 +16,6 @@ bool lags_queue_of(const struct json *member, lmq_queue *out)
            str_copy(str_of(q.broker), out->broker, sizeof out->broker);
 }
 
-double lags_fraction(const struct json *node)
-{
-    char text[64];
-    return str_copy(json_str(node), text, sizeof text) ? strtod(text, NULL) : 0;
-}
-
 static void add_row(struct lags *l, const struct json *member)
 {
     struct lag_row r = {.end = json_get_i64(member, "brokerOffset", 0),
@@ -56,7 +50,7 @@ void lags_add(struct lags *l, const struct json *stats)
 {
     for (const struct json *member = json_first(stats, "offsetTable"); member; member = member->next)
         add_row(l, member);
-    l->tps += lags_fraction(json_get(stats, "consumeTps"));
+    l->tps += json_double(json_get(stats, "consumeTps"), 0);
 }
 
 static int by_queue(const void *a, const void *b)

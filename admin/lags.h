@@ -37,8 +37,6 @@ void lags_add(struct lags *l, const struct json *stats);
 void lags_sort(struct lags *l, bool by_lag);
 /* The queue that is a member's key in a table of RocketMQ's. */
 bool lags_queue_of(const struct json *member, lmq_queue *out);
-/* A number with a fraction; 0 when it is none. */
-double lags_fraction(const struct json *node);
 
 /* From a client's stacks: the thread that has the message with this id, as libledgermq tells it. Java clients do not;
  * then all threads that are inside a listener of the group, with commas, as many as fit. "": none. */

@@ -2,6 +2,7 @@
 #include "admin/members.h"
 
 #include "admin/absent.h"
+#include "admin/status.h"
 #include "common/base/mem.h"
 
 int members_describe(struct site site, const struct route_broker *group, struct json_doc **out,
@@ -91,13 +92,10 @@ struct cluster_members members_load(struct site site, const struct route *runnin
 
 static bool answers_as_rocketmq(struct site site, const struct route_broker *group)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
-    struct json_doc *doc;
+    struct runtime_info info;
     struct err ignored;
-    bool is_rocketmq = site_group_json(site, group, &q, &doc, &ignored) == 0 &&
-                       !json_get(json_get(json_root(doc), "table"), "ledgermqVersion");
-    json_free(doc);
+    bool is_rocketmq = runtime_info_ask_group(site, group, &info, &ignored) == 0 && info.version[0] == '\0';
+    json_free(info.doc);
     return is_rocketmq;
 }
 

@@ -22,7 +22,6 @@
 #define ARCHIVE_BEHIND_MS         60000
 #define ARCHIVE_FAILURE_MS        300000
 #define DELETIONS_SHOWN           3u
-#define NUMBER_MAX                (INT64_C(1) << 60) /* sums of servers' numbers cannot overflow */
 
 struct exam {
     const struct doctor_facts *facts;
@@ -33,33 +32,15 @@ struct exam {
 
 /* ---- reading the facts ---- */
 
-static const struct json *root_of(const struct json_doc *doc)
-{
-    return doc ? json_root(doc) : NULL;
-}
-
-static const struct json *table_of(const struct server_facts *s)
-{
-    return json_get(root_of(s->info), "table");
-}
-
-/* 0 if it is absent or absurd. */
-static int64_t number_in(const struct json *object, const char *key)
-{
-    int64_t number = json_get_i64(object, key, 0);
-    return number > 0 && number < NUMBER_MAX ? number : 0;
-}
-
 /* Ages are measured by the clock that has noted the time. */
-static int64_t now_at(const struct exam *e, const struct json *table)
+static int64_t now_at(const struct exam *e, const struct runtime_info *info)
 {
-    int64_t own_ms = number_in(table, "serverTime");
-    return own_ms > 0 ? own_ms : e->facts->now_ms;
+    return info->now_ms > 0 ? info->now_ms : e->facts->now_ms;
 }
 
-static bool is_recent(const struct exam *e, const struct json *table, const char *key, int64_t span_ms)
+static bool is_recent(const struct exam *e, const struct runtime_info *info, int64_t time_ms, int64_t span_ms)
 {
-    return number_in(table, key) > 0 && now_at(e, table) - number_in(table, key) < span_ms;
+    return time_ms > 0 && now_at(e, info) - time_ms < span_ms;
 }
 
 static bool is_loopback(const char *address)
@@ -93,7 +74,7 @@ static void add_if(const struct exam *e, bool holds, enum doctor_check check, en
 /* False: the server does not tell its time, or took too long to be compared. */
 static bool clock_offset(const struct server_facts *s, int64_t *offset_ms)
 {
-    int64_t time_ms = number_in(table_of(s), "serverTime");
+    int64_t time_ms = s->info.now_ms;
     *offset_ms = time_ms - s->asked_ms - s->round_trip_ms / 2;
     return time_ms > 0 && s->round_trip_ms <= DOCTOR_SKEW_MS;
 }
@@ -135,26 +116,27 @@ static void check_clock(const struct exam *e, int64_t offset_ms, int64_t round_t
 
 /* ---- any server ---- */
 
-static void check_descriptors(const struct exam *e, const struct json *table, const struct doctor_place *at)
+static void check_descriptors(const struct exam *e, const struct runtime_info *info,
+                              const struct doctor_place *at)
 {
-    int64_t clients = number_in(table, "clientDescriptors"), wanted = number_in(table, "connectionsMax");
+    int64_t clients = info->client_descriptors, wanted = info->connections_max;
     if (clients < wanted) {
         struct doctor_finding *f = doctor_report_add(e->report, CHECK_FEW_DESCRIPTORS, DOCTOR_WARNING, at);
-        doctor_set_number(f, "limit", number_in(table, "descriptorLimit"));
+        doctor_set_number(f, "limit", info->descriptor_limit);
         doctor_set_number(f, "clients", clients);
         doctor_set_number(f, "wanted", wanted + DESCRIPTORS_RESERVE_MAX);
     }
-    if (is_recent(e, table, "connectionRefusedTime", HOUR_MS))
+    if (is_recent(e, info, info->connection_refused_ms, HOUR_MS))
         doctor_set_number(doctor_report_add(e->report, CHECK_CONNECTIONS_REFUSED, DOCTOR_WARNING, at), "n",
-                          number_in(table, "connectionsRefused"));
+                          info->connections_refused);
 }
 
-static void check_certificates(const struct exam *e, const struct json *table, const struct doctor_place *at)
+static void check_certificates(const struct exam *e, const struct runtime_info *info,
+                               const struct doctor_place *at)
 {
-    add_if(e, json_get_bool(table, "tlsFilesRefused", false), CHECK_CERTIFICATE_NOT_RELOADED, DOCTOR_WARNING,
-           at);
-    int64_t expires_ms = number_in(table, "tlsExpiryTimestamp"), left_ms = expires_ms - now_at(e, table);
-    if (expires_ms == 0 || left_ms >= CERTIFICATE_WARNING_DAYS * DAY_MS)
+    add_if(e, info->tls_files_are_refused, CHECK_CERTIFICATE_NOT_RELOADED, DOCTOR_WARNING, at);
+    int64_t expires_ms = info->tls_expires_ms, left_ms = expires_ms - now_at(e, info);
+    if (expires_ms <= 0 || left_ms >= CERTIFICATE_WARNING_DAYS * DAY_MS)
         return;
     enum doctor_severity severity =
         left_ms < CERTIFICATE_CRITICAL_DAYS * DAY_MS ? DOCTOR_CRITICAL : DOCTOR_WARNING;
@@ -172,11 +154,11 @@ static void check_process(const struct exam *e, const struct server_facts *s, co
         add_with_cause(e, CHECK_DENIED, DOCTOR_CRITICAL, at, s);
     if (clock_offset(s, &offset_ms))
         check_clock(e, offset_ms, s->round_trip_ms, CHECK_CLOCK_SKEW, at);
-    else if (s->info && s->round_trip_ms > DOCTOR_SKEW_MS) /* A wrong clock would be a warning too. */
+    else if (s->info.doc && s->round_trip_ms > DOCTOR_SKEW_MS) /* A wrong clock would be a warning too. */
         add_with_text(e, CHECK_NOT_CHECKED, DOCTOR_WARNING, at, "cause",
                       STR("the server answers too slowly for its clock to be compared"));
-    check_descriptors(e, table_of(s), at);
-    check_certificates(e, table_of(s), at);
+    check_descriptors(e, &s->info, at);
+    check_certificates(e, &s->info, at);
 }
 
 /* ---- nameservers ---- */
@@ -195,9 +177,9 @@ static void check_nameserver(const struct exam *e, const struct server_facts *s)
     struct doctor_place at = doctor_place_of(STR(""), STR(""), s->address);
     if (s->contact == CONTACT_UNREACHABLE)
         add_with_cause(e, CHECK_NAMESERVER_DOWN, DOCTOR_CRITICAL, &at, s);
-    add_if(e, s->contact == CONTACT_ANSWERED && !table_of(s) && !is_broker(s), CHECK_OTHER_SOFTWARE,
+    add_if(e, s->contact == CONTACT_ANSWERED && !s->info.table && !is_broker(s), CHECK_OTHER_SOFTWARE,
            DOCTOR_NOTE, &at);
-    add_if(e, json_get_bool(table_of(s), "openAccess", false), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
+    add_if(e, s->info.is_exposed[EXPOSURE_ACCESS], CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
     check_process(e, s, &at);
     for (uint32_t i = 0; s->known && i < e->facts->group_count; i++) {
         const char *name = e->facts->groups[i].route.name;
@@ -222,17 +204,13 @@ static void check_nameservers(const struct exam *e)
 
 /* ---- one replica ---- */
 
-static void check_disk(const struct exam *e, const struct json *table, const struct doctor_place *at)
+static void check_disk(const struct exam *e, const struct runtime_info *info, const struct doctor_place *at)
 {
-    char ratio[32];
-    struct str full = json_get_str(table, "diskFull");
-    int64_t limit = number_in(table, "diskSpaceCleanForciblyRatio");
-    limit = limit > 0 ? limit : DISK_LIMIT_PERCENT;
-    double used =
-        str_copy(json_get_str(table, "commitLogDiskRatio"), ratio, sizeof ratio) ? strtod(ratio, NULL) : 0;
-    int64_t percent = used > 0 && used <= 1 ? (int64_t)(used * 100 + 1e-6) : 0;
-    if (full.len > 0) {
-        add_with_text(e, CHECK_DISK_FULL, DOCTOR_CRITICAL, at, "cause", full);
+    int64_t limit = info->disk_limit_percent > 0 ? info->disk_limit_percent : DISK_LIMIT_PERCENT;
+    int64_t percent =
+        info->disk_ratio > 0 && info->disk_ratio <= 1 ? (int64_t)(info->disk_ratio * 100 + 1e-6) : 0;
+    if (info->disk_full.len > 0) {
+        add_with_text(e, CHECK_DISK_FULL, DOCTOR_CRITICAL, at, "cause", info->disk_full);
     } else if (percent >= limit - DISK_MARGIN_PERCENT) {
         struct doctor_finding *f = doctor_report_add(e->report, CHECK_DISK_HIGH,
                                                      percent >= limit ? DOCTOR_CRITICAL : DOCTOR_WARNING, at);
@@ -258,60 +236,58 @@ static void add_unread_deleted(const struct exam *e, int64_t total, struct str l
     doctor_set_text(f, "which", str_of(which));
 }
 
-static void check_retention(const struct exam *e, const struct json *table, const struct doctor_place *at)
+static void check_retention(const struct exam *e, const struct runtime_info *info,
+                            const struct doctor_place *at)
 {
-    if (is_recent(e, table, "unreadDeletedTime", DAY_MS))
-        add_unread_deleted(e, number_in(table, "unreadDeletedMessages"), json_get_str(table, "unreadDeleted"),
-                           at);
-    add_if(e, is_recent(e, table, "forcedDeletionTime", DAY_MS), CHECK_FORCED_DELETION, DOCTOR_WARNING, at);
-    struct str blocked = json_get_str(table, "retentionBlocked"),
-               by = json_get_str(table, "retentionBlockedBy");
+    if (is_recent(e, info, info->unread_deleted_ms, DAY_MS))
+        add_unread_deleted(e, info->unread_deleted, info->unread_deletions, at);
+    add_if(e, is_recent(e, info, info->forced_deletion_ms, DAY_MS), CHECK_FORCED_DELETION, DOCTOR_WARNING,
+           at);
+    struct str blocked = info->retention_blocked, by = info->retention_blocked_by;
     if (str_is(blocked, "unread"))
         add_with_text(e, CHECK_UNREAD_HOLDS_LOG, DOCTOR_CRITICAL, at, "which", by);
     if (str_is(blocked, "replica"))
         add_with_text(e, CHECK_REPLICA_HOLDS_LOG, DOCTOR_WARNING, at, "which", by);
     add_if(e, str_is(blocked, "linked"), CHECK_BACKUP_HOLDS_LOG, DOCTOR_WARNING, at);
     add_if(e, str_is(blocked, "otherFiles"), CHECK_OTHER_FILES_FILL_DISK, DOCTOR_WARNING, at);
-    struct str no_room = json_get_str(table, "catchUpBlocked");
+    struct str no_room = info->catch_up_blocked;
     if (no_room.len > 0)
         add_with_text(e, CHECK_CATCH_UP_BLOCKED, DOCTOR_CRITICAL, at, "cause", no_room);
 }
 
-static void check_archive(const struct exam *e, const struct json *table, const struct doctor_place *at)
+static void check_archive(const struct exam *e, const struct runtime_info *info,
+                          const struct doctor_place *at)
 {
-    int64_t age_ms = number_in(table, "archiveBackupAgeMs");
+    int64_t age_ms = info->archive_backup_age_ms;
     if (age_ms > ARCHIVE_BEHIND_MS)
         doctor_set_number(doctor_report_add(e->report, CHECK_ARCHIVE_BEHIND, DOCTOR_CRITICAL, at), "seconds",
                           age_ms / 1000);
-    struct str writer = json_get_str(table, "archiveSecondWriter");
+    struct str writer = info->archive_second_writer;
     if (writer.len > 0) {
         struct doctor_finding *found =
             doctor_report_add(e->report, CHECK_ARCHIVE_SECOND_WRITER, DOCTOR_CRITICAL, at);
         doctor_set_text(found, "writer", writer);
-        doctor_set_text(found, "origin", json_get_str(table, "archiveOrigin"));
+        doctor_set_text(found, "origin", info->archive_origin);
     }
-    if (json_get_bool(table, "archiveAwaitsAdoption", false))
-        add_with_text(e, CHECK_ARCHIVE_NOT_ADOPTED, DOCTOR_NOTE, at, "origin",
-                      json_get_str(table, "archiveOrigin"));
-    if (is_recent(e, table, "archiveErrorTime", ARCHIVE_FAILURE_MS))
-        add_with_text(e, CHECK_ARCHIVE_FAILS, DOCTOR_WARNING, at, "cause",
-                      json_get_str(table, "archiveError"));
-    const struct str losses[] = {json_get_str(table, "archiveLostMessages"),
-                                 json_get_str(table, "archiveLostMoments")};
+    if (info->archive_awaits_adoption)
+        add_with_text(e, CHECK_ARCHIVE_NOT_ADOPTED, DOCTOR_NOTE, at, "origin", info->archive_origin);
+    if (is_recent(e, info, info->archive_error_ms, ARCHIVE_FAILURE_MS))
+        add_with_text(e, CHECK_ARCHIVE_FAILS, DOCTOR_WARNING, at, "cause", info->archive_error);
+    const struct str losses[] = {info->archive_lost_messages, info->archive_lost_moments};
     for (size_t i = 0; i < sizeof losses / sizeof losses[0]; i++)
         if (losses[i].len > 0)
             add_with_text(e, CHECK_ARCHIVE_DAMAGED, DOCTOR_CRITICAL, at, "cause", losses[i]);
-    if (losses[0].len == 0 && is_recent(e, table, "archiveDamageTime", DAY_MS))
-        add_with_text(e, CHECK_ARCHIVE_DAMAGED, DOCTOR_CRITICAL, at, "cause",
-                      json_get_str(table, "archiveDamage"));
+    if (losses[0].len == 0 && is_recent(e, info, info->archive_damage_ms, DAY_MS))
+        add_with_text(e, CHECK_ARCHIVE_DAMAGED, DOCTOR_CRITICAL, at, "cause", info->archive_damage);
 }
 
 /* A replica that its leader misses too is down, which check_members reports. */
 static void check_unreachable(const struct exam *e, const struct group_facts *g, uint32_t i,
                               const struct doctor_place *at)
 {
-    const struct json *leader = doctor_leader_of(g);
-    if (leader && at->replica[0] != '\0' && quorum_health(leader, str_of(at->replica)) == REPLICA_UNREACHABLE)
+    const struct replica_status *leader = doctor_leader_of(g);
+    if (leader && at->replica[0] != '\0' &&
+        replica_status_member(leader, at->replica)->health == REPLICA_UNREACHABLE)
         return;
     add_with_cause(e, CHECK_ADDRESS_UNREACHABLE, DOCTOR_CRITICAL, at, &g->replicas[i]);
 }
@@ -319,64 +295,61 @@ static void check_unreachable(const struct exam *e, const struct group_facts *g,
 static void check_replica(const struct exam *e, const struct group_facts *g, uint32_t i)
 {
     const struct server_facts *s = &g->replicas[i];
-    const struct json *table = table_of(s), *status = root_of(s->status);
+    const struct runtime_info *info = &s->info;
+    const struct replica_status *status = &s->status;
     struct doctor_place at = doctor_replica_place(g, i);
-    struct str self = json_get_str(status, "self"), damaged = json_get_str(status, "damaged");
     if (s->contact == CONTACT_UNREACHABLE)
         check_unreachable(e, g, i, &at);
-    if (self.len > 0 && !str_is(self, at.replica)) {
-        add_with_text(e, CHECK_WRONG_REPLICA, DOCTOR_CRITICAL, &at, "other", self);
+    if (status->self[0] != '\0' && strcmp(status->self, at.replica) != 0) {
+        add_with_text(e, CHECK_WRONG_REPLICA, DOCTOR_CRITICAL, &at, "other", str_of(status->self));
         return;
     }
-    add_if(e, s->contact == CONTACT_ANSWERED && !status, CHECK_OTHER_SOFTWARE, DOCTOR_NOTE, &at);
-    add_if(e, s->contact == CONTACT_ANSWERED && status && !json_get(table, "serverTime"), CHECK_OLD_RELEASE,
+    add_if(e, s->contact == CONTACT_ANSWERED && !status->doc, CHECK_OTHER_SOFTWARE, DOCTOR_NOTE, &at);
+    add_if(e, s->contact == CONTACT_ANSWERED && status->doc && !info->raw_now, CHECK_OLD_RELEASE,
            DOCTOR_WARNING, &at);
-    if (damaged.len > 0)
-        add_with_text(e, CHECK_DAMAGED, DOCTOR_CRITICAL, &at, "cause", damaged);
+    if (status->damaged.len > 0)
+        add_with_text(e, CHECK_DAMAGED, DOCTOR_CRITICAL, &at, "cause", status->damaged);
     /* With a leader, doctor_sites_check reports it. */
-    add_if(e, !doctor_leader_of(g) && json_get_bool(status, "superseded", false), CHECK_SUPERSEDED,
-           DOCTOR_CRITICAL, &at);
-    add_if(e, json_get_bool(table, "auditFailing", false), CHECK_AUDIT_FAILING, DOCTOR_CRITICAL, &at);
-    if (status && status == doctor_leader_of(g) && is_recent(e, table, "historyChangedTime", DAY_MS))
+    add_if(e, !doctor_leader_of(g) && status->superseded, CHECK_SUPERSEDED, DOCTOR_CRITICAL, &at);
+    add_if(e, info->audit_is_failing, CHECK_AUDIT_FAILING, DOCTOR_CRITICAL, &at);
+    if (status == doctor_leader_of(g) && is_recent(e, info, info->history_changed_ms, DAY_MS))
         doctor_set_number(doctor_report_add(e->report, CHECK_HISTORY_CHANGED, DOCTOR_WARNING, &at), "n",
-                          number_in(table, "pullsSentBack"));
-    check_disk(e, table, &at);
-    check_retention(e, table, &at);
-    check_archive(e, table, &at);
+                          info->pulls_sent_back);
+    check_disk(e, info, &at);
+    check_retention(e, info, &at);
+    check_archive(e, info, &at);
     check_process(e, s, &at);
 }
 
 /* ---- a group ---- */
 
-static int64_t entries_behind(const struct json *leader, struct str id)
+static int64_t entries_behind(const struct replica_status *leader, const struct status_member *m)
 {
-    const struct json *peer = quorum_find(leader, "peers", id);
     /* Until the logs are found to agree, the leader has no match. It knows only that the follower lacks `next`. */
-    int64_t has = number_in(peer, "match") > 0 ? number_in(peer, "match") : number_in(peer, "next") - 1;
-    int64_t behind = number_in(leader, "ledgerEndIndex") - has;
+    int64_t behind = leader->end - (m->match > 0 ? m->match : m->next - 1);
     return behind > 0 ? behind : 1;
 }
 
-static void check_members(const struct exam *e, const struct group_facts *g, const struct json *leader)
+static void check_members(const struct exam *e, const struct group_facts *g,
+                          const struct replica_status *leader)
 {
-    for (const struct json *m = json_first(leader, "members"); m; m = m->next) {
-        struct str id = json_get_str(m, "id");
-        struct doctor_place at = doctor_place_of(str_of(g->route.name), id, "");
-        add_if(e, json_get_bool(m, "draining", false), CHECK_REPLICA_DRAINED, DOCTOR_WARNING, &at);
-        if (quorum_is_standby(m))
+    for (const struct status_member *m = leader->members; m < leader->members + leader->member_count; m++) {
+        struct doctor_place at = doctor_place_of(str_of(g->route.name), str_of(m->id), "");
+        add_if(e, m->draining, CHECK_REPLICA_DRAINED, DOCTOR_WARNING, &at);
+        if (m->is_standby)
             continue;
-        enum replica_health health = quorum_health(leader, id);
-        add_if(e, health == REPLICA_UNREACHABLE, CHECK_REPLICA_DOWN, DOCTOR_WARNING, &at);
-        add_if(e, health == REPLICA_NOT_JOINED, CHECK_REPLICA_NOT_JOINED, DOCTOR_WARNING, &at);
-        if (health == REPLICA_BEHIND)
+        add_if(e, m->health == REPLICA_UNREACHABLE, CHECK_REPLICA_DOWN, DOCTOR_WARNING, &at);
+        add_if(e, m->health == REPLICA_NOT_JOINED, CHECK_REPLICA_NOT_JOINED, DOCTOR_WARNING, &at);
+        if (m->health == REPLICA_BEHIND)
             doctor_set_number(doctor_report_add(e->report, CHECK_REPLICA_BEHIND, DOCTOR_WARNING, &at), "n",
-                              entries_behind(leader, id));
+                              entries_behind(leader, m));
     }
 }
 
-static void check_quorum(const struct exam *e, const struct json *leader, const struct doctor_place *at)
+static void check_quorum(const struct exam *e, const struct replica_status *leader,
+                         const struct doctor_place *at)
 {
-    struct quorum q = quorum_count(leader, STR(""));
+    struct quorum q = quorum_count(leader);
     if (q.voters < 3)
         doctor_set_number(doctor_report_add(e->report, CHECK_FEW_VOTERS, DOCTOR_WARNING, at), "voters",
                           q.voters);
@@ -393,11 +366,11 @@ static void check_without_leader(const struct exam *e, const struct group_facts 
 {
     uint32_t answering = 0, standbys = 0;
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
-        const struct json *status = root_of(g->replicas[i].status);
-        if (json_get_str(status, "leader").len > 0)
+        const struct replica_status *status = &g->replicas[i].status;
+        if (status->leader[0] != '\0')
             return;
-        bool is_standby = quorum_is_standby(quorum_find(status, "members", json_get_str(status, "self")));
-        answering += status && !is_standby;
+        bool is_standby = replica_status_member(status, status->self)->is_standby;
+        answering += status->doc && !is_standby;
         standbys += is_standby;
     }
     add_if(e, answering == 0 && standbys > 0, CHECK_ONLY_STANDBYS, DOCTOR_CRITICAL, at);
@@ -419,12 +392,13 @@ static void check_loopback(const struct exam *e, const struct group_facts *g)
 }
 
 /* Only a leader registers the group address. */
-static void check_group_address(const struct exam *e, const struct group_facts *g, const struct json *leader)
+static void check_group_address(const struct exam *e, const struct group_facts *g,
+                                const struct replica_status *leader)
 {
     const struct server_facts *s = &g->group_address;
     struct doctor_place at = doctor_place_of(str_of(g->route.name), STR(""), s->address);
     if (s->address[0] == '\0')
-        add_if(e, route_leader(&g->route) >= 0 && quorum_count(leader, STR("")).voters > 1,
+        add_if(e, route_leader(&g->route) >= 0 && leader && quorum_count(leader).voters > 1,
                CHECK_NO_GROUP_ADDRESS, DOCTOR_WARNING, &at);
     else if (s->contact == CONTACT_UNREACHABLE || (s->contact == CONTACT_DENIED && leader))
         add_with_cause(e, CHECK_GROUP_ADDRESS_UNREACHABLE, DOCTOR_CRITICAL, &at, s);
@@ -435,13 +409,13 @@ static void check_backups(const struct exam *e, const struct group_facts *g, con
     bool is_known = false;
     int64_t age_ms = INT64_MAX;
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
-        const struct json *table = table_of(&g->replicas[i]);
-        int64_t made_ms = number_in(table, "lastBackupTime");
-        if (json_get(table, "archiveUrl"))
+        const struct runtime_info *info = &g->replicas[i].info;
+        int64_t made_ms = info->last_backup_ms;
+        if (info->archive_url.p)
             return;
-        is_known = is_known || json_get(table, "lastBackupTime");
-        if (made_ms > 0 && now_at(e, table) - made_ms < age_ms)
-            age_ms = now_at(e, table) - made_ms;
+        is_known = is_known || (info->table && made_ms >= 0);
+        if (made_ms > 0 && now_at(e, info) - made_ms < age_ms)
+            age_ms = now_at(e, info) - made_ms;
     }
     if (age_ms == INT64_MAX)
         add_if(e, is_known, CHECK_NO_BACKUP, DOCTOR_WARNING, at);
@@ -451,21 +425,24 @@ static void check_backups(const struct exam *e, const struct group_facts *g, con
 }
 
 /* One open replica opens its group. */
-static bool any_says(const struct group_facts *g, const char *key)
+static bool is_exposed(const struct group_facts *g, enum exposure how)
 {
     for (uint32_t i = 0; i < g->route.replica_count; i++)
-        if (json_get_bool(table_of(&g->replicas[i]), key, false))
+        if (g->replicas[i].info.is_exposed[how])
             return true;
     return false;
 }
 
-static bool replicas_differ(const struct group_facts *g, const char *key)
+static bool archives_differ(const struct group_facts *g)
 {
-    const struct json *first = NULL;
+    const struct runtime_info *first = NULL;
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
-        const struct json *table = table_of(&g->replicas[i]);
-        first = first ? first : table;
-        if (table && !str_eq(json_get_str(table, key), json_get_str(first, key)))
+        const struct runtime_info *info = &g->replicas[i].info;
+        if (!info->table)
+            continue;
+        first = first ? first : info;
+        if (!str_eq(info->archive_url, first->archive_url) ||
+            !str_eq(info->archive_encrypted, first->archive_encrypted))
             return true;
     }
     return false;
@@ -473,7 +450,7 @@ static bool replicas_differ(const struct group_facts *g, const char *key)
 
 static void check_group(const struct exam *e, const struct group_facts *g)
 {
-    const struct json *leader = doctor_leader_of(g);
+    const struct replica_status *leader = doctor_leader_of(g);
     struct doctor_place at = doctor_place_of(str_of(g->route.name), STR(""), "");
     if (leader) {
         check_quorum(e, leader, &at);
@@ -487,11 +464,10 @@ static void check_group(const struct exam *e, const struct group_facts *g)
     check_group_address(e, g, leader);
     check_loopback(e, g);
     check_backups(e, g, &at);
-    add_if(e, replicas_differ(g, "archiveUrl") || replicas_differ(g, "archiveEncrypted"),
-           CHECK_ARCHIVE_DIFFERS, DOCTOR_CRITICAL, &at);
-    add_if(e, any_says(g, "openAccess"), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
-    add_if(e, any_says(g, "openReplicaPort"), CHECK_OPEN_REPLICA_PORT, DOCTOR_CRITICAL, &at);
-    add_if(e, any_says(g, "clearText"), CHECK_CLEAR_TEXT, DOCTOR_NOTE, &at);
+    add_if(e, archives_differ(g), CHECK_ARCHIVE_DIFFERS, DOCTOR_CRITICAL, &at);
+    add_if(e, is_exposed(g, EXPOSURE_ACCESS), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, &at);
+    add_if(e, is_exposed(g, EXPOSURE_REPLICA_PORT), CHECK_OPEN_REPLICA_PORT, DOCTOR_CRITICAL, &at);
+    add_if(e, is_exposed(g, EXPOSURE_CLEAR_TEXT), CHECK_CLEAR_TEXT, DOCTOR_NOTE, &at);
 }
 
 struct doctor_report doctor_examine(const struct doctor_facts *facts, int64_t backup_hours)

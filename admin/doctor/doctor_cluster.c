@@ -56,8 +56,7 @@ static void check_nameservers(const struct doctor_facts *facts, const struct gro
             warn_once(report, CHECK_ROUTES_MISSING, place_of(str_of(g->route.name), str_of(s->address)));
     }
     for (const struct server_facts *s = g->replicas; s < g->replicas + g->route.replica_count; s++) {
-        const struct json *table = s->info ? json_get(json_root(s->info), "table") : NULL;
-        for (struct str list = json_get_str(table, VITALS_SILENT_NAMESERVERS); list.len > 0;) {
+        for (struct str list = s->info.silent_nameservers; list.len > 0;) {
             struct str address = str_cut(&list, ';');
             if (was_asked(facts, address))
                 continue;
@@ -122,7 +121,7 @@ static void check_obstacle(const struct doctor_facts *facts, const struct group_
 static void check_refused(const struct doctor_facts *facts, const struct server_facts *nameserver,
                           struct doctor_report *report)
 {
-    for (const struct json *s = site_first(nameserver->info, KEY_STRANGERS); s; s = s->next) {
+    for (const struct json *s = site_first(nameserver->info.doc, KEY_STRANGERS); s; s = s->next) {
         bool is_copy = str_is(json_get_str(s, "kind"), STRANGER_SAME_NAME);
         if (facts->cluster && !str_is(json_get_str(s, "cluster"), facts->cluster))
             continue;
@@ -192,10 +191,8 @@ static void check_strangers(const struct doctor_facts *facts, const struct group
 static void check_id_settings(const struct group_facts *g, struct doctor_report *report)
 {
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
-        const struct json *table =
-            g->replicas[i].info ? json_get(json_root(g->replicas[i].info), "table") : NULL;
-        struct str id = json_get_str(table, FIELD_CLUSTER_ID),
-                   setting = json_get_str(table, "clusterIdSetting");
+        struct str id = str_of(g->replicas[i].info.cluster_id),
+                   setting = str_of(g->replicas[i].info.cluster_id_setting);
         struct doctor_finding *f =
             setting.len > 0 && !str_eq(id, setting)
                 ? warn_once(report, CHECK_CLUSTER_ID_DIFFERS, doctor_replica_place(g, i))

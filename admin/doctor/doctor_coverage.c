@@ -63,19 +63,19 @@ static void check_replicas(const struct group_facts *g, struct doctor_report *re
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
         const struct server_facts *s = &g->replicas[i];
         all_answer &= s->contact == CONTACT_ANSWERED;
-        any_has_status |= s->status != NULL;
+        any_has_status |= s->status.doc != NULL;
         if (s->contact != CONTACT_ANSWERED)
             report_missing(report, doctor_replica_place(g, i), s->cause.text);
     }
     if (g->group_address.contact != CONTACT_ANSWERED)
         report_missing(report, doctor_place_of(name, STR(""), g->group_address.address),
                        g->group_address.cause.text);
-    const struct json *leader = doctor_leader_of(g);
+    const struct replica_status *leader = doctor_leader_of(g);
     if (!leader && all_answer && any_has_status)
         report_missing(report, doctor_place_of(name, STR(""), ""), "no registered replica serves as leader");
-    for (const struct json *m = json_first(leader, "members"); m; m = m->next)
-        if (!was_replica_asked(g, json_get_str(m, "id")))
-            report_missing(report, doctor_place_of(name, json_get_str(m, "id"), ""),
+    for (uint32_t i = 0; leader && i < leader->member_count; i++)
+        if (!was_replica_asked(g, str_of(leader->members[i].id)))
+            report_missing(report, doctor_place_of(name, str_of(leader->members[i].id), ""),
                            "the replica is not registered with these nameservers");
 }
 

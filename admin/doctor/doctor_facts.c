@@ -15,30 +15,22 @@
 #define PAUSE_MS       100u
 #define REFRESHING_MS  3000u /* After this time, no further group is asked to try its members again. */
 
-static const struct json *status_of(const struct server_facts *s)
-{
-    return s->status ? json_root(s->status) : NULL;
-}
-
 /* A follower is registered under its number plus one. The leader has 0, so only it can tell its name. */
 struct doctor_place doctor_replica_place(const struct group_facts *g, uint32_t i)
 {
     char id[24] = "";
     if (g->route.replicas[i].id > 0)
         snprintf(id, sizeof id, "n%lld", (long long)g->route.replicas[i].id - 1);
-    struct str name = id[0] != '\0' ? str_of(id) : json_get_str(status_of(&g->replicas[i]), "self");
+    struct str name = str_of(id[0] != '\0' ? id : g->replicas[i].status.self);
     return doctor_place_of(str_of(g->route.name), name, g->replicas[i].address);
 }
 
-const struct json *doctor_leader_of(const struct group_facts *g)
+const struct replica_status *doctor_leader_of(const struct group_facts *g)
 {
-    const struct json *leader = NULL;
-    for (uint32_t i = 0; i < g->route.replica_count; i++) {
-        const struct json *status = status_of(&g->replicas[i]);
-        if (json_get_bool(status, "serving", false) &&
-            json_get_i64(status, "term", 0) >= json_get_i64(leader, "term", 0))
-            leader = status;
-    }
+    const struct replica_status *leader = NULL;
+    for (const struct server_facts *s = g->replicas; s < g->replicas + g->route.replica_count; s++)
+        if (s->status.serving && (!leader || s->status.term >= leader->term))
+            leader = &s->status;
     return leader;
 }
 
@@ -108,10 +100,10 @@ static void ask_info(struct site site, struct server_facts *s, int32_t code)
     for (uint32_t attempt = 0; attempt < CLOCK_ATTEMPTS; attempt++) {
         uint64_t begun_ms = clock_mono_ms();
         s->asked_ms = (int64_t)clock_wall_ms();
-        json_free(s->info);
-        s->info = ask_json(site, s, code, "table");
+        json_free(s->info.doc);
+        runtime_info_read(ask_json(site, s, code, "table"), &s->info);
         s->round_trip_ms = (int64_t)(clock_mono_ms() - begun_ms);
-        if (!s->info || s->round_trip_ms <= DOCTOR_SKEW_MS)
+        if (!s->info.doc || s->round_trip_ms <= DOCTOR_SKEW_MS)
             return;
     }
 }
@@ -143,15 +135,15 @@ static void ask_group(struct site site, struct group_facts *g)
 {
     for (uint32_t i = 0; i < g->route.replica_count; i++) {
         struct server_facts *s = &g->replicas[i];
-        snprintf(s->address, sizeof s->address, "%s", g->route.replicas[i].address);
-        s->status = ask_json(site, s, RAFT_STATUS, "self");
+        (void)str_copy(str_of(g->route.replicas[i].address), s->address, sizeof s->address);
+        replica_status_read(ask_json(site, s, RAFT_STATUS, "self"), &s->status);
         ask_info(site, s, GET_BROKER_RUNTIME_INFO);
         asker_close(site.asker, s->address);
     }
     struct server_facts *s = &g->group_address;
     snprintf(s->address, sizeof s->address, "%s", g->route.group_address);
     if (s->address[0] != '\0') {
-        s->status = ask_json(site, s, RAFT_STATUS, "self");
+        replica_status_read(ask_json(site, s, RAFT_STATUS, "self"), &s->status);
         asker_close(site.asker, s->address);
     }
 }
@@ -173,7 +165,7 @@ static bool names_absent_topics(const struct doctor_facts *facts)
 {
     for (const struct group_facts *g = facts->groups; g < facts->groups + facts->group_count; g++)
         for (const struct server_facts *s = g->replicas; s < g->replicas + g->route.replica_count; s++)
-            if (s->info && json_get_str(json_get(json_root(s->info), "table"), VITALS_ABSENT_TOPICS).len > 0)
+            if (s->info.absent_topics.len > 0)
                 return true;
     return false;
 }
@@ -216,7 +208,7 @@ static void ask_absent(struct site site, const struct server_facts *s, const str
         add_absent(facts, registered, json_get_str(g, "brokerName"));
     json_free(list);
     /* RocketMQ 4 does not answer a request that it does not know. */
-    bool is_unknown = rc == ERR_UNSUPPORTED || (rc == ERR_TIMEOUT && !s->info);
+    bool is_unknown = rc == ERR_UNSUPPORTED || (rc == ERR_TIMEOUT && !s->info.doc);
     if (rc != 0 && !is_unknown && s->contact == CONTACT_ANSWERED)
         record_failure(facts, "", s->address, "the groups that are down", &err);
 }
@@ -224,7 +216,7 @@ static void ask_absent(struct site site, const struct server_facts *s, const str
 static bool has_leader(const struct group_facts *g)
 {
     for (const struct server_facts *s = g->replicas; s < g->replicas + g->route.replica_count; s++)
-        if (s->status && str_is(json_get_str(json_root(s->status), "role"), "leader"))
+        if (strcmp(s->status.role, "leader") == 0)
             return true;
     return false;
 }
@@ -281,7 +273,7 @@ bool doctor_facts_lack_routes(const struct server_facts *nameserver, const struc
 {
     bool is_led = false;
     for (const struct server_facts *s = g->replicas; s < g->replicas + g->route.replica_count; s++)
-        is_led |= s->status && json_get_str(json_root(s->status), "leader").len > 0;
+        is_led |= s->status.leader[0] != '\0';
     if (!is_led || !nameserver->routed || !route_find(nameserver->known, g->route.name) ||
         g->inventory.phase == RETIREMENT_RETIRED)
         return false;
@@ -369,7 +361,7 @@ static void ask_catalogues(struct site site, struct doctor_facts *facts)
     uint64_t end_ms = clock_mono_ms() + REFRESHING_MS;
     for (uint32_t i = 0; i < facts->group_count; i++) {
         struct group_facts *g = &facts->groups[i];
-        g->lacks_catalogue = g->replicas[0].info && !g->replicas[0].status; /* It is RocketMQ's. */
+        g->lacks_catalogue = g->replicas[0].info.doc && !g->replicas[0].status.doc; /* It is RocketMQ's. */
         if (has_leader(g))
             ask_catalogue(site, facts, g, clock_mono_ms() < end_ms);
     }
@@ -414,8 +406,8 @@ int doctor_facts_collect(struct site site, const char *cluster, struct doctor_fa
 
 static void release_server(struct server_facts *s)
 {
-    json_free(s->status);
-    json_free(s->info);
+    json_free(s->status.doc);
+    json_free(s->info.doc);
     free(s->known);
     free(s->routed);
 }

@@ -8,6 +8,7 @@
 #include "admin/doctor/doctor_report.h"
 #include "admin/scaling/inventory.h"
 #include "admin/static_layout.h"
+#include "admin/status.h"
 
 #define DOCTOR_SKEW_MS \
     1000 /* Limits how far a clock may be off, and so the round trip that can measure it. */
@@ -17,10 +18,10 @@ enum contact { CONTACT_ANSWERED, CONTACT_UNREACHABLE, CONTACT_DENIED, CONTACT_MA
 struct server_facts {
     char address[ADDRESSES_TEXT_MAX];
     enum contact contact;
-    struct err cause;        /* unless it has answered */
-    struct json_doc *status; /* a replica's RAFT_STATUS, or NULL */
-    struct json_doc *info;   /* {"table": ...} with common/vitals.h, or NULL */
-    int64_t asked_ms;        /* our wall clock when `info` was asked for */
+    struct err cause;             /* unless it has answered */
+    struct replica_status status; /* of a replica */
+    struct runtime_info info;     /* with common/vitals.h */
+    int64_t asked_ms;             /* our wall clock when `info` was asked for */
     int64_t round_trip_ms;
     struct route *known;  /* a nameserver's groups, or NULL */
     struct route *routed; /* those of them that are in its route of WITNESS_TOPIC; NULL if it has not told */
@@ -67,7 +68,7 @@ void doctor_facts_release(struct doctor_facts *facts);
 /* Returns true if the nameserver knows the group, which has a leader, but sends no client to that leader. Pure. */
 bool doctor_facts_lack_routes(const struct server_facts *nameserver, const struct group_facts *g);
 /* Returns the status of the replica that serves in the highest term, or NULL. Pure. */
-const struct json *doctor_leader_of(const struct group_facts *g);
+const struct replica_status *doctor_leader_of(const struct group_facts *g);
 /* Returns the group, name and address of g->replicas[i]. A leader that has not answered has no name. Pure. */
 struct doctor_place doctor_replica_place(const struct group_facts *g, uint32_t i);
 

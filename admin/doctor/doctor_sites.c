@@ -3,70 +3,54 @@
 
 #include <stdio.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "common/protocol/quorum.h"
 
 struct exam {
     const struct group_facts *group;
-    const struct json *leader, *members; /* `members` is the first of the leader's list. */
+    const struct replica_status *leader;
+    const struct status_member *members, *end; /* of the leader */
     struct doctor_report *report;
 };
 
-static struct str id_of(const struct json *member)
-{
-    return json_get_str(member, "id");
-}
-
-static const struct json *peer_of(const struct exam *e, const struct json *member)
-{
-    return quorum_find(e->leader, "peers", id_of(member));
-}
-
-static int64_t lag_ms_of(const struct exam *e, const struct json *standby)
-{
-    return json_get_i64(peer_of(e, standby), "lagMs", 0);
-}
-
 /* `member` is NULL for a finding about the whole group. */
 static struct doctor_finding *add(const struct exam *e, enum doctor_check check,
-                                  enum doctor_severity severity, const struct json *member)
+                                  enum doctor_severity severity, const struct status_member *member)
 {
-    struct doctor_place at = {0};
-    (void)str_copy(str_of(e->group->route.name), at.broker, sizeof at.broker);
-    (void)str_copy(id_of(member), at.replica, sizeof at.replica);
+    struct doctor_place at =
+        doctor_place_of(str_of(e->group->route.name), str_of(member ? member->id : ""), "");
     return doctor_report_add(e->report, check, severity, &at);
 }
 
-static void set_lag(const struct exam *e, struct doctor_finding *f, const struct json *standby)
+static void set_lag(struct doctor_finding *f, const struct status_member *standby)
 {
     char seconds[32];
-    snprintf(seconds, sizeof seconds, "%.1f", (double)lag_ms_of(e, standby) / 1000);
+    snprintf(seconds, sizeof seconds, "%.1f", (double)MAX(standby->lag_ms, 0) / 1000);
     doctor_set_text(f, "seconds", str_of(seconds));
 }
 
 /* ---- standbys ---- */
 
 /* A superseded replica registers with no nameserver, so it cannot be asked. It connects, but stays silent. */
-static bool seems_superseded(const struct exam *e, const struct json *peer)
+static bool seems_superseded(const struct exam *e, const struct status_member *peer)
 {
-    return json_get(e->leader, "promotedInTerm") && json_get_bool(peer, "connected", false) &&
-           json_get_i64(peer, "match", 0) == 0;
+    return e->leader->promoted_in_term > 0 && peer->connected && peer->match <= 0;
 }
 
 /* Returns DOCTOR_CHECKS for a healthy standby. */
-static enum doctor_check fault_of(const struct exam *e, const struct json *standby)
+static enum doctor_check fault_of(const struct exam *e, const struct status_member *standby)
 {
-    enum replica_health health = quorum_health(e->leader, id_of(standby));
-    if (json_get_bool(peer_of(e, standby), "foreign", false))
+    if (standby->foreign)
         return CHECK_STANDBY_FOREIGN;
-    if (health == REPLICA_UNREACHABLE)
-        return seems_superseded(e, peer_of(e, standby)) ? CHECK_SUPERSEDED : CHECK_STANDBY_DOWN;
-    if (health == REPLICA_NOT_JOINED)
+    if (standby->health == REPLICA_UNREACHABLE)
+        return seems_superseded(e, standby) ? CHECK_SUPERSEDED : CHECK_STANDBY_DOWN;
+    if (standby->health == REPLICA_NOT_JOINED)
         return CHECK_STANDBY_NOT_JOINED;
-    return lag_ms_of(e, standby) > QUORUM_STANDBY_LAG_MS ? CHECK_STANDBY_BEHIND : DOCTOR_CHECKS;
+    return standby->lag_ms > QUORUM_STANDBY_LAG_MS ? CHECK_STANDBY_BEHIND : DOCTOR_CHECKS;
 }
 
-static void check_standby(const struct exam *e, const struct json *standby)
+static void check_standby(const struct exam *e, const struct status_member *standby)
 {
     enum doctor_check fault = fault_of(e, standby);
     if (fault == DOCTOR_CHECKS)
@@ -74,43 +58,41 @@ static void check_standby(const struct exam *e, const struct json *standby)
     bool needs_rejoin = fault == CHECK_STANDBY_FOREIGN || fault == CHECK_SUPERSEDED;
     struct doctor_finding *f = add(e, fault, needs_rejoin ? DOCTOR_CRITICAL : DOCTOR_WARNING, standby);
     if (fault == CHECK_STANDBY_DOWN || fault == CHECK_STANDBY_BEHIND) {
-        set_lag(e, f, standby);
-        doctor_set_number(f, "bytes", json_get_i64(peer_of(e, standby), "lagBytes", 0));
+        set_lag(f, standby);
+        doctor_set_number(f, "bytes", MAX(standby->lag_bytes, 0));
     }
 }
 
 /* ---- zones ---- */
 
 /* A replica knows the zones of those that it has heard since its start, so another may know more than the leader. */
-static struct str zone_of(const struct exam *e, const struct json *member)
+static struct str zone_of(const struct exam *e, const struct status_member *member)
 {
-    struct str zone = json_get_str(member, "zone");
-    for (uint32_t i = 0; zone.len == 0 && i < e->group->route.replica_count; i++) {
-        const struct json_doc *status = e->group->replicas[i].status;
-        if (status && quorum_health(e->leader, id_of(member)) == REPLICA_UNREACHABLE)
-            zone = json_get_str(quorum_find(json_root(status), "members", id_of(member)), "zone");
-    }
-    return zone;
+    const char *zone = member->zone;
+    for (uint32_t i = 0;
+         !zone[0] && member->health == REPLICA_UNREACHABLE && i < e->group->route.replica_count; i++)
+        zone = replica_status_member(&e->group->replicas[i].status, member->id)->zone;
+    return str_of(zone);
 }
 
-static bool is_in(const struct exam *e, const struct json *member, struct str zone)
+static bool is_in(const struct exam *e, const struct status_member *member, struct str zone)
 {
     struct str own = zone_of(e, member);
     return own.len == zone.len && strncasecmp(own.p, zone.p, zone.len) == 0;
 }
 
-static bool is_outside(const struct exam *e, const struct json *member, struct str zone)
+static bool is_outside(const struct exam *e, const struct status_member *member, struct str zone)
 {
     return zone_of(e, member).len > 0 && !is_in(e, member, zone);
 }
 
 /* Returns the healthy standby outside `zone` that lags least, or NULL. */
-static const struct json *best_standby(const struct exam *e, struct str zone)
+static const struct status_member *best_standby(const struct exam *e, struct str zone)
 {
-    const struct json *best = NULL;
-    for (const struct json *m = e->members; m; m = m->next)
-        if (quorum_is_standby(m) && is_outside(e, m, zone) && fault_of(e, m) == DOCTOR_CHECKS &&
-            (!best || lag_ms_of(e, m) < lag_ms_of(e, best)))
+    const struct status_member *best = NULL;
+    for (const struct status_member *m = e->members; m < e->end; m++)
+        if (m->is_standby && is_outside(e, m, zone) && fault_of(e, m) == DOCTOR_CHECKS &&
+            (!best || m->lag_ms < best->lag_ms))
             best = m;
     return best;
 }
@@ -119,24 +101,24 @@ static const struct json *best_standby(const struct exam *e, struct str zone)
 static void add_majority_in(const struct exam *e, struct str zone)
 {
     bool is_spread = false;
-    for (const struct json *m = e->members; m; m = m->next)
+    for (const struct status_member *m = e->members; m < e->end; m++)
         is_spread = is_spread || is_outside(e, m, zone);
-    const struct json *standby = best_standby(e, zone);
+    const struct status_member *standby = best_standby(e, zone);
     struct doctor_finding *f = add(e, standby ? CHECK_ZONE_NEEDS_PROMOTION : CHECK_ZONE_LOSES_MESSAGES,
                                    is_spread && !standby ? DOCTOR_WARNING : DOCTOR_NOTE, NULL);
     doctor_set_text(f, "zone", zone);
     if (standby) {
-        doctor_set_text(f, "standby", id_of(standby));
-        set_lag(e, f, standby);
+        doctor_set_text(f, "standby", str_of(standby->id));
+        set_lag(f, standby);
     }
 }
 
 static void check_zone(const struct exam *e, struct str zone)
 {
-    struct quorum q = quorum_count(e->leader, STR(""));
+    struct quorum q = quorum_count(e->leader);
     uint32_t inside = 0;
-    for (const struct json *m = e->members; m; m = m->next)
-        inside += quorum_is_voter(m) && is_in(e, m, zone);
+    for (const struct status_member *m = e->members; m < e->end; m++)
+        inside += m->is_voter && is_in(e, m, zone);
     if (inside >= q.needed) {
         add_majority_in(e, zone);
     } else if (q.voters - inside < q.needed) {
@@ -147,36 +129,37 @@ static void check_zone(const struct exam *e, struct str zone)
     }
 }
 
-static bool is_first_of_zone(const struct exam *e, const struct json *member, struct str zone)
+static bool is_first_of_zone(const struct exam *e, const struct status_member *member, struct str zone)
 {
-    const struct json *first = e->members;
-    while (first && !is_in(e, first, zone))
-        first = first->next;
+    const struct status_member *first = e->members;
+    while (first < e->end && !is_in(e, first, zone))
+        first++;
     return first == member;
 }
 
 static void check_zones(const struct exam *e)
 {
     bool has_zones = false;
-    for (const struct json *m = e->members; m; m = m->next) {
+    for (const struct status_member *m = e->members; m < e->end; m++) {
         struct str zone = zone_of(e, m);
         has_zones = has_zones || zone.len > 0;
         if (zone.len > 0 && is_first_of_zone(e, m, zone))
             check_zone(e, zone);
     }
     /* A replica that is away may have a zone that nobody has heard. */
-    for (const struct json *m = e->members; has_zones && m; m = m->next)
-        if (zone_of(e, m).len == 0 && quorum_health(e->leader, id_of(m)) != REPLICA_UNREACHABLE)
+    for (const struct status_member *m = e->members; has_zones && m < e->end; m++)
+        if (zone_of(e, m).len == 0 && m->health != REPLICA_UNREACHABLE)
             add(e, CHECK_ZONE_MISSING, DOCTOR_WARNING, m);
 }
 
-void doctor_sites_check(const struct group_facts *g, const struct json *leader, struct doctor_report *report)
+void doctor_sites_check(const struct group_facts *g, const struct replica_status *leader,
+                        struct doctor_report *report)
 {
-    const struct exam e = {g, leader, json_first(leader, "members"), report};
+    const struct exam e = {g, leader, leader->members, leader->members + leader->member_count, report};
     uint32_t demoting = 0;
-    for (const struct json *m = e.members; m; m = m->next) {
-        demoting += str_is(json_get_str(m, "state"), "demoting");
-        if (quorum_is_standby(m))
+    for (const struct status_member *m = e.members; m < e.end; m++) {
+        demoting += strcmp(m->state, "demoting") == 0;
+        if (m->is_standby)
             check_standby(&e, m);
     }
     if (demoting > 0)

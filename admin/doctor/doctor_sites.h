@@ -6,6 +6,7 @@
 #include "admin/doctor/doctor_report.h"
 
 /* Adds the findings of one group. `leader` is the status of its serving replica. */
-void doctor_sites_check(const struct group_facts *g, const struct json *leader, struct doctor_report *report);
+void doctor_sites_check(const struct group_facts *g, const struct replica_status *leader,
+                        struct doctor_report *report);
 
 #endif

@@ -57,8 +57,6 @@ void doctor_topics_check(const struct doctor_facts *facts, struct doctor_report 
     qsort(search.topics, search.topic_count, sizeof(struct str), compare_names);
     for (const struct group_facts *g = facts->groups; g < facts->groups + facts->group_count; g++)
         for (const struct server_facts *s = g->replicas; s < g->replicas + g->route.replica_count; s++)
-            if (s->info)
-                check_leader(&search,
-                             json_get_str(json_get(json_root(s->info), "table"), VITALS_ABSENT_TOPICS));
+            check_leader(&search, s->info.absent_topics);
     free(search.topics);
 }

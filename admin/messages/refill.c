@@ -8,6 +8,7 @@
 #include "admin/messages/resend.h"
 #include "admin/operations.h"
 #include "admin/static_layout.h"
+#include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/attribute_names.h"
@@ -212,15 +213,12 @@ int refill_check_levels(const struct refill *r, struct err *err)
 {
     for (uint32_t i = 0; i < r->scan.route->broker_count; i++) {
         const struct route_broker *group = &r->scan.route->brokers[i];
-        struct remoting_out request;
-        struct json_doc *doc;
-        remoting_request(&request, REMOTING_JSON, RAFT_STATUS, 0, false);
-        int rc = site_group_json(r->options.site, group, &request, &doc, err);
+        struct replica_status status;
+        int rc = status_ask_group(r->options.site, group, &status, err);
         if (rc != 0)
             return rc;
-        int64_t level = json_get_i64(json_root(doc), "level", 0);
-        json_free(doc);
-        if (level < REFILL_LEVEL)
+        json_free(status.doc);
+        if (status.level < REFILL_LEVEL)
             return err_set(err, ERR_UNSUPPORTED, "broker group %s needs feature level %u", group->name,
                            REFILL_LEVEL);
     }

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/model/model.h"
 
@@ -22,11 +23,12 @@ static int add_step(struct plan *p, const struct step_kind *kind, struct err *er
 
 /* ---- the leader ---- */
 
-static int ask_status(struct plan *p, const char *broker, struct json_doc **out, struct err *err)
+static int ask_status(struct plan *p, const char *broker, struct replica_status *out, struct err *err)
 {
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
-    int rc = plan_ask_json(p, broker, &q, STR(""), out, err);
+    int rc = plan_ask_json(p, broker, &q, STR(""), &out->doc, err);
+    replica_status_read(out->doc, out);
     if (rc == ERR_UNSUPPORTED)
         err_set(err, rc, "%s is a RocketMQ broker: it has no request that hands leadership over", broker);
     return rc;
@@ -35,11 +37,11 @@ static int ask_status(struct plan *p, const char *broker, struct json_doc **out,
 static int read_leader(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct json_doc *status;
+    struct replica_status status;
     int rc = ask_status(p, s->broker, &status, err);
     if (rc == 0)
-        value_set_text(&s->now, json_get_str(json_root(status), "leader"));
-    json_free(status);
+        value_set_text(&s->now, str_of(status.leader));
+    json_free(status.doc);
     return rc;
 }
 
@@ -83,33 +85,23 @@ const struct step_kind leader_kind = {.name = "leader",
                                       .weigh = plan_spare_equal,
                                       .holds = leader_holds};
 
-/* How much of the log a member has; 0 if a follower was asked, which does not know. -1: it cannot lead now. */
-static int64_t fitness(const struct json *status, const struct json *member)
+/* Returns the voter `wanted`, or else the follower that has most of the log, if it can lead now. */
+static struct str choose_leader(const struct replica_status *s, struct str wanted)
 {
-    if (!str_is(json_get_str(member, "state"), "voter"))
-        return -1;
-    const struct json *peer = json_first(status, "peers");
-    while (peer && !str_eq(json_get_str(peer, "id"), json_get_str(member, "id")))
-        peer = peer->next;
-    bool is_there = json_get_bool(peer, "connected", true) && json_get_bool(peer, "joined", true);
-    return is_there ? json_get_i64(peer, "match", 0) : -1;
-}
-
-static struct str choose_leader(const struct json *status, struct str wanted)
-{
-    const struct json *members = json_get(status, "members"), *best = NULL;
-    for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
-        struct str id = json_get_str(m, "id");
-        bool is_meant = wanted.len > 0 ? str_eq(id, wanted) : !str_eq(id, json_get_str(status, "leader"));
-        if (is_meant && fitness(status, m) > fitness(status, best))
+    const struct status_member *best = NULL;
+    for (const struct status_member *m = s->members; m < s->members + s->member_count; m++) {
+        bool is_meant = wanted.len > 0 ? str_is(wanted, m->id) : strcmp(m->id, s->leader) != 0;
+        /* A follower knows neither the match of the others nor whether they have joined. */
+        bool is_there = strcmp(m->id, s->self) == 0 || (m->connected && (m->joined || m->match < 0));
+        if (is_meant && is_there && strcmp(m->state, "voter") == 0 && (!best || m->match > best->match))
             best = m;
     }
-    return json_get_str(best, "id");
+    return str_of(best ? best->id : "");
 }
 
 int preview_hand_over(struct plan *p, struct err *err)
 {
-    struct json_doc *status;
+    struct replica_status status;
     int rc = add_step(p, &leader_kind, err);
     if (rc == 0 && p->context.target) { /* The leader checks the wish. */
         value_set_text(&p->steps->after, json_get_str(p->args, "to"));
@@ -119,8 +111,8 @@ int preview_hand_over(struct plan *p, struct err *err)
     if (rc != 0)
         return rc;
     struct step *s = p->steps;
-    value_set_text(&s->after, choose_leader(json_root(status), json_get_str(p->args, "to")));
-    json_free(status);
+    value_set_text(&s->after, choose_leader(&status, json_get_str(p->args, "to")));
+    json_free(status.doc);
     if (!s->before)
         return err_set(err, ERR_NOT_LEADER, "%s has no leader", s->broker);
     return s->after ? 0

@@ -6,6 +6,7 @@
 #include "admin/plans/named.h"
 #include "admin/plans/topic_effects.h"
 #include "admin/retention.h"
+#include "admin/status.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 
@@ -68,18 +69,19 @@ static int ask_source(struct equalization *e, struct err *err)
 static const char *retention_obstacle(struct equalization *e, const struct equalize_change *c)
 {
     struct remoting_out q;
-    struct json_doc *info;
+    struct runtime_info info;
     struct err ignored;
     char member[ROUTE_NAME_MAX];
     remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
     (void)str_copy(c->member, member, sizeof member);
     if (!share_names_has(&e->answering, member)) {
-        if (plan_ask_json(e->plan, member, &q, STR(""), &info, &ignored) != 0)
+        if (plan_ask_json(e->plan, member, &q, STR(""), &info.doc, &ignored) != 0)
             return "a group does not answer, so its messages cannot be counted";
         share_names_add(&e->answering, member, STR(""));
-        if (json_get(json_get(json_root(info), "table"), "archiveUrl"))
+        runtime_info_read(info.doc, &info);
+        if (info.archive_url.len > 0)
             share_names_add(&e->archiving, member, STR(""));
-        json_free(info);
+        json_free(info.doc);
     }
     return share_names_has(&e->archiving, member) || str_is(c->after, VALUE_UNSET) ? NULL
                                                                                    : "a group has no archive";

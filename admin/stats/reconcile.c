@@ -11,6 +11,7 @@
 
 #include "admin/messages/scan.h"
 #include "admin/operations.h"
+#include "admin/status.h"
 #include "common/base/mem.h"
 
 /* A client whose clock is ahead makes messages that are stored "before" they are born. Reading begins so much earlier,
@@ -38,16 +39,14 @@ typedef int queue_prepare(struct audit *a, const struct scan *s, const struct sc
  * broker from when on it has all messages. */
 static int ask_forgotten(struct audit *a, const struct scan_queue *q, struct err *err)
 {
-    struct remoting_out request;
-    struct json_doc *doc;
-    remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
-    int rc = site_group_json(a->site, q->broker, &request, &doc, err);
+    struct runtime_info info;
+    int rc = runtime_info_ask_group(a->site, q->broker, &info, err);
     if (rc != 0)
         return rc;
     struct books *b = a->books;
-    const struct json *table = json_get(json_root(doc), "table");
-    b->forgotten_ms = MAX(b->forgotten_ms, json_get_i64(table, "earliestMessageTimeStamp", b->now_ms));
-    json_free(doc);
+    b->forgotten_ms = MAX(b->forgotten_ms,
+                          is_known(info.earliest_message_ms) ? (int64_t)info.earliest_message_ms : b->now_ms);
+    json_free(info.doc);
     return 0;
 }
 

@@ -51,7 +51,7 @@ static void ask_flow(const struct row_by_row *r, const char *name, const char *k
     struct err err;
     if (site_group_json(r->site, r->broker, &q, &doc, &err) != 0)
         return;
-    double tps = lags_fraction(json_get(json_get(json_root(doc), "statsMinute"), "tps"));
+    double tps = json_double(json_get(json_get(json_root(doc), "statsMinute"), "tps"), 0);
     *rate = tps > 0 && tps < UINT32_MAX ? (uint64_t)(1000 * tps) : 0;
     for (size_t i = 0; i < sizeof spans / sizeof spans[0] && *in_a_day == 0; i++)
         *in_a_day = number_in(json_get(json_root(doc), spans[i]), "sum");

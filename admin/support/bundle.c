@@ -92,8 +92,8 @@ static void write_server(const struct bundle *b, struct server s, const struct s
         end_server(b, s, "omitted", "the bundle is full: use mqadmin supportBundle, for one cluster");
         return;
     }
-    put_redacted(b->w, "status", facts->status ? json_root(facts->status) : NULL);
-    put_redacted(b->w, "runtime", facts->info ? json_get(json_root(facts->info), "table") : NULL);
+    put_redacted(b->w, "status", facts->status.doc ? json_root(facts->status.doc) : NULL);
+    put_redacted(b->w, "runtime", facts->info.table);
     if (facts->contact != CONTACT_ANSWERED) {
         end_server(b, s, facts->contact == CONTACT_DENIED ? "refused" : "down", facts->cause.text);
         return;
@@ -118,15 +118,10 @@ static void write_unregistered(const struct bundle *b, const char *broker, const
     end_server(b, s, "down", "these nameservers know no address at which it answers");
 }
 
-static struct str id_of(const struct server_facts *replica)
-{
-    return replica->status ? json_get_str(json_root(replica->status), "self") : STR("");
-}
-
-static bool has_answered(const struct group_facts *g, struct str id)
+static bool has_answered(const struct group_facts *g, const char *id)
 {
     for (uint32_t i = 0; i < g->route.replica_count; i++)
-        if (str_eq(id_of(&g->replicas[i]), id))
+        if (strcmp(g->replicas[i].status.self, id) == 0)
             return true;
     return false;
 }
@@ -134,22 +129,21 @@ static bool has_answered(const struct group_facts *g, struct str id)
 /* A replica that is down soon leaves the routes, but the others still list it as a member. */
 static void write_group(const struct bundle *b, const struct group_facts *g)
 {
-    char id[ROUTE_NAME_MAX];
-    const struct json *members = NULL;
+    const struct replica_status *first = NULL;
     for (const struct server_facts *r = g->replicas; r < g->replicas + g->route.replica_count; r++) {
-        str_copy(id_of(r), id, sizeof id);
-        write_server(b, (struct server){"mqbroker", g->route.name, id, r->address}, r, GET_BROKER_CONFIG);
-        members = members ? members : site_first(r->status, "members");
+        write_server(b, (struct server){"mqbroker", g->route.name, r->status.self, r->address}, r,
+                     GET_BROKER_CONFIG);
+        first = first || r->status.member_count == 0 ? first : &r->status;
     }
-    for (const struct json *m = members; m; m = m->next)
-        if (str_copy(json_get_str(m, "id"), id, sizeof id) && !has_answered(g, str_of(id)))
-            write_unregistered(b, g->route.name, id);
+    for (uint32_t i = 0; first && i < first->member_count; i++)
+        if (!has_answered(g, first->members[i].id))
+            write_unregistered(b, g->route.name, first->members[i].id);
 }
 
 /* A broker can serve in the place of a nameserver. */
 static bool is_broker(struct site site, const struct server_facts *s)
 {
-    if (s->contact != CONTACT_ANSWERED || s->info)
+    if (s->contact != CONTACT_ANSWERED || s->info.doc)
         return false;
     struct remoting_out q;
     struct answer answer = {0};

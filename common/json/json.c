@@ -548,6 +548,12 @@ int64_t json_i64(const struct json *node, int64_t def)
     return str_to_i64(text, &v) || double_to_i64(text, &v) ? v : def;
 }
 
+double json_double(const struct json *node, double def)
+{
+    char text[128];
+    return node && str_copy(json_str(node), text, sizeof text) ? strtod(text, NULL) : def;
+}
+
 bool json_bool(const struct json *node, bool def)
 {
     if (!node)

@@ -42,6 +42,8 @@ const struct json *json_get(const struct json *object, const char *key);
 struct str json_str(const struct json *node); /* STRING or NUMBER text, else {NULL,0} */
 /* NUMBER or numeric STRING (fractions cut), BOOL 0/1. */
 int64_t json_i64(const struct json *node, int64_t def);
+/* The number with which a text begins: 1.5 for 1.5 and for "1.5 0.3 0.1". */
+double json_double(const struct json *node, double def);
 /* BOOL, or STRING "true"/"false". */
 bool json_bool(const struct json *node, bool def);
 /* The first element or member of the array or object `key`. NULL: it is empty or absent. */

@@ -5,23 +5,28 @@
 #include "common/base/mem.h"
 #include "console/api/known.h"
 
+#define DAMAGE_TEXT_SIZE 160u
+
 /* ---- now ---- */
 
 static void put_log(struct jw *w, const struct replica *r)
 {
-    const struct node_log *log = &r->says->log;
-    put_truth(w, "joined", figure_if(is_known(log->term), log->joined));
-    put_whole(w, "term", log->term);
-    put_whole(w, "ledgerBeginIndex", log->begin);
-    put_whole(w, "ledgerEndIndex", log->end);
+    const struct replica_status *log = &r->says->log;
+    put_truth(w, "joined", figure_if(log->term >= 0, log->joined));
+    put_whole(w, "term", figure_count(log->term));
+    put_whole(w, "ledgerBeginIndex", figure_count(log->begin));
+    put_whole(w, "ledgerEndIndex", figure_count(log->end));
     put_whole(w, "persistedIndex", r->persisted);
-    put_whole(w, "committedIndex", log->committed);
-    put_whole(w, "appliedIndex", log->applied);
-    put_whole(w, "checkpointedIndex", log->checkpointed);
-    put_whole(w, "logBytes", log->bytes);
-    put_whole(w, "diskUsedBytes", log->disk_used);
-    put_whole(w, "diskFreeBytes", log->disk_free);
-    put_text(w, "damaged", log->damaged);
+    put_whole(w, "committedIndex", figure_count(log->committed));
+    put_whole(w, "appliedIndex", figure_count(log->applied));
+    put_whole(w, "checkpointedIndex", figure_count(log->checkpointed));
+    put_whole(w, "logBytes", figure_count(log->log_bytes));
+    put_whole(w, "diskUsedBytes", figure_count(log->disk_used));
+    put_whole(w, "diskFreeBytes", figure_count(log->disk_free));
+    char damaged[DAMAGE_TEXT_SIZE];
+    snprintf(damaged, sizeof damaged, "%.*s", (int)log->damaged.len,
+             log->damaged.len > 0 ? log->damaged.p : "");
+    put_text(w, "damaged", damaged);
 }
 
 static void write_replica(struct jw *w, const struct replica *r)
@@ -35,9 +40,9 @@ static void write_replica(struct jw *w, const struct replica *r)
     put_text(w, "why", r->why);
     put_whole(w, "answeredAt", figure_time(r->poll ? r->poll->answered_ms : 0));
     jw_put_bool(w, "inStep", r->in_step);
-    put_text(w, "version", r->says->version);
-    put_text(w, FIELD_CLUSTER_ID, r->says->cluster_id);
-    put_whole(w, "startedAt", r->says->started_ms);
+    put_text(w, "version", r->says->info.version[0] ? r->says->info.version : r->says->info.rocketmq_version);
+    put_text(w, FIELD_CLUSTER_ID, r->says->info.cluster_id);
+    put_whole(w, "startedAt", figure_count(r->says->info.started_ms));
     put_log(w, r);
     put_whole(w, "behind", r->behind);
     put_whole(w, "lagMillis", r->lag_ms);
@@ -58,18 +63,18 @@ static double elected_at(const struct terms *all, double number)
     return UNKNOWN;
 }
 
-static void put_archive(struct jw *w, const struct node_archive *archive)
+static void put_archive(struct jw *w, const struct runtime_info *info)
 {
-    put_whole(w, "archiveBytes", archive->bytes);
-    put_whole(w, "archiveObjects", archive->objects);
-    put_whole(w, "archiveWaitingBytes", archive->waiting_bytes);
-    put_whole(w, "archiveBackupAgeMillis", archive->backup_age_ms);
-    put_whole(w, "archiveRequests", archive->requests);
-    put_whole(w, "archiveRequestFailures", archive->request_failures);
-    put_whole(w, "archiveCacheHits", archive->cache_hits);
-    put_whole(w, "archiveCacheMisses", archive->cache_misses);
+    put_whole(w, "archiveBytes", figure_count(info->archive_bytes));
+    put_whole(w, "archiveObjects", figure_count(info->archive_objects));
+    put_whole(w, "archiveWaitingBytes", figure_count(info->archive_waiting_bytes));
+    put_whole(w, "archiveBackupAgeMillis", figure_count(info->archive_backup_age_ms));
+    put_whole(w, "archiveRequests", figure_count(info->archive_requests));
+    put_whole(w, "archiveRequestFailures", figure_count(info->archive_request_failures));
+    put_whole(w, "archiveCacheHits", figure_count(info->archive_cache_hits));
+    put_whole(w, "archiveCacheMisses", figure_count(info->archive_cache_misses));
     jw_put_array(w, "archiveLargestTopics");
-    for (struct str list = str_of(archive->largest_topics); list.len > 0;) {
+    for (struct str list = info->archive_largest_topics; list.len > 0;) {
         struct str row = str_cut(&list, ';'), topic = str_cut(&row, ',');
         int64_t bytes;
         jw_object(w);
@@ -92,8 +97,8 @@ static void write_broker(struct jw *w, const struct broker *b)
     put_text(w, "state", states[h.state]);
     jw_put_bool(w, "raft", h.raft);
     put_text(w, "leader", h.leader ? h.leader->id : NULL);
-    put_whole(w, "term", leader->log.term);
-    put_whole(w, "leadsSince", elected_at(&b->terms, leader->log.term));
+    put_whole(w, "term", figure_count(leader->log.term));
+    put_whole(w, "leadsSince", elected_at(&b->terms, figure_count(leader->log.term)));
     put_whole(w, "voters", h.voters);
     put_whole(w, "inStep", h.in_step);
     put_whole(w, "spare", h.spare);
@@ -105,8 +110,8 @@ static void write_broker(struct jw *w, const struct broker *b)
     put_fraction(w, "fsyncP99Millis", h.fsync_p99_ms);
     put_whole(w, "diskFreeBytes", h.disk_free);
     put_whole(w, "fullInMillis", h.full_in_ms);
-    put_whole(w, "clients", leader->log.clients);
-    put_archive(w, &leader->archive);
+    put_whole(w, "clients", figure_count(leader->log.clients));
+    put_archive(w, &leader->info);
     jw_put_array(w, "replicas");
     for (uint32_t i = 0; i < h.count; i++)
         write_replica(w, &h.replicas[i]);

@@ -74,10 +74,7 @@ void broker_listed(struct broker *b, const struct route_broker *listed, struct l
 
 static bool was_removed(const struct node *n, const struct node *leader)
 {
-    for (uint32_t i = 0; leader && i < leader->log.member_count; i++)
-        if (strcmp(leader->log.members[i].id, n->id) == 0)
-            return false;
-    return leader != NULL;
+    return leader && replica_status_member(&leader->log, n->id)->id[0] == '\0';
 }
 
 static bool is_gone(const struct broker *b, const struct node *n, uint64_t forget_ms)
@@ -113,19 +110,28 @@ void broker_route(const struct broker *b, struct route_broker *out)
 
 /* ---- health ---- */
 
+static const char *role_of(const char *name)
+{
+    static const char *const roles[] = {"leader", "follower", "candidate", "precandidate"};
+    for (size_t i = 0; i < sizeof roles / sizeof roles[0]; i++)
+        if (strcmp(name, roles[i]) == 0)
+            return roles[i];
+    return "unknown";
+}
+
 /* `n` may be NULL. */
 static struct replica replica_of(const struct node *n)
 {
     bool up = n && poll_is_up(&n->poll);
     const struct node *says = up ? n : node_unknown();
-    return (struct replica){.role = says->log.role,
+    return (struct replica){.role = role_of(says->log.role),
                             .why = up            ? NULL
                                    : !n          ? "unreachable"
                                    : n->poll.why ? n->poll.why
                                                  : "notAsked",
                             .poll = n ? &n->poll : NULL,
                             .says = says,
-                            .persisted = says->log.persisted,
+                            .persisted = figure_count(says->log.persisted),
                             .behind = UNKNOWN,
                             .catches_up_ms = UNKNOWN,
                             .silent_ms = UNKNOWN,
@@ -145,28 +151,31 @@ static struct replica plain_replica(const struct node *n)
 }
 
 /* Distances come from one answer of the leader: the nodes' own answers are up to a second apart. */
-static struct replica raft_replica(const struct node *n, const struct node_member *m,
+static struct replica raft_replica(const struct node *n, const struct status_member *m,
                                    const struct node *leader)
 {
     struct replica r = replica_of(n);
-    memcpy(r.id, m->id, sizeof r.id);
-    r.learner = m->learner;
-    r.standby = m->standby;
+    (void)str_copy(str_of(m->id), r.id, sizeof r.id);
+    r.learner = !m->is_voter && !m->is_standby;
+    r.standby = m->is_standby;
     r.zone = m->zone;
-    r.role = m->standby ? "standby" : m->learner ? "learner" : r.role;
+    r.role = r.standby ? "standby" : r.learner ? "learner" : r.role;
     if (leader && n == leader) {
         r.in_step = true;
         r.behind = 0;
     } else if (leader) {
-        r.persisted = r.why ? m->match : r.persisted;
-        r.behind = leader->log.end - (is_known(m->match) || !n ? m->match : n->log.persisted);
+        bool was_heard = m->match != 0 || m->silent_ms != 0;
+        double match = was_heard ? figure_count(m->match) : UNKNOWN;
+        r.persisted = r.why ? match : r.persisted;
+        r.behind =
+            figure_count(leader->log.end) - (is_known(match) || !n ? match : figure_count(n->log.persisted));
         r.behind = r.behind < 0 ? 0 : r.behind;
-        r.silent_ms = m->silent_ms;
-        r.in_flight = m->in_flight;
-        r.lag_ms = m->lag_ms;
-        r.lag_bytes = m->lag_bytes;
-        bool is_near = m->standby ? m->lag_ms <= QUORUM_STANDBY_LAG_MS : r.behind < IN_STEP_ENTRIES;
-        r.in_step = m->connected && m->joined && !m->foreign && m->silent_ms < IN_STEP_SILENT_MS && is_near;
+        r.silent_ms = was_heard ? figure_count(m->silent_ms) : UNKNOWN;
+        r.in_flight = figure_count(m->in_flight);
+        r.lag_ms = figure_count(m->lag_ms);
+        r.lag_bytes = figure_count(m->lag_bytes);
+        bool is_near = r.standby ? r.lag_ms <= QUORUM_STANDBY_LAG_MS : r.behind < IN_STEP_ENTRIES;
+        r.in_step = m->connected && m->joined && !m->foreign && r.silent_ms < IN_STEP_SILENT_MS && is_near;
         double gain = r.says->entries_rate - leader->entries_rate;
         r.catches_up_ms = gain > 0 && r.behind > leader->entries_rate ? 1000 * r.behind / gain : UNKNOWN;
     }
@@ -182,11 +191,11 @@ static void add_replica(struct health *h, struct replica r, const struct node *l
     bool votes = !r.learner && !r.standby;
     h->voters += votes;
     h->in_step += r.in_step && votes;
-    h->in_rate = figure_sum(h->in_rate, r.says->in_rate);
-    h->out_rate = figure_sum(h->out_rate, r.says->out_rate);
+    h->in_rate = figure_sum(h->in_rate, r.says->info.in_rate);
+    h->out_rate = figure_sum(h->out_rate, r.says->info.out_rate);
     h->send_p99_ms = figure_max(h->send_p99_ms, latency_p99_ms(&r.says->sends));
     h->fsync_p99_ms = figure_max(h->fsync_p99_ms, latency_p99_ms(&r.says->fsyncs));
-    h->disk_free = figure_min(h->disk_free, r.says->log.disk_free);
+    h->disk_free = figure_min(h->disk_free, figure_count(r.says->log.disk_free));
     h->full_in_ms = figure_min(h->full_in_ms, node_full_in_ms(r.says));
     h->refused_lately += r.says->refused_lately;
     h->over_quota_lately += r.says->over_quota_lately;

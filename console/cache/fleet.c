@@ -189,7 +189,7 @@ static void tick_broker(struct fleet *f, struct broker *b, const struct nameserv
         if (b->nodes[i])
             node_tick(b->nodes[i]);
     if (broker_leader(b))
-        f->log_bytes = figure_sum(f->log_bytes, broker_leader(b)->log.bytes);
+        f->log_bytes = figure_sum(f->log_bytes, figure_count(broker_leader(b)->log.log_bytes));
     struct route_broker leader;
     broker_route(b, &leader);
     feed_tick(&b->feed, &leader, broker_why(b));

@@ -5,70 +5,27 @@
 #ifndef CONSOLE_MIRROR_NODE_H
 #define CONSOLE_MIRROR_NODE_H
 
-#include "common/auth/exposure.h"
-#include "common/protocol/cluster_id.h"
+#include "admin/status.h"
 #include "common/runtime/metrics.h"
 #include "console/cache/poll.h"
 #include "console/cache/terms.h"
 
 #define NODE_EVERY_MS   1000u
 #define NODE_TIMEOUT_MS 2000u
-#define NODE_ZONE_SIZE  64u
-#define NODE_LIST_SIZE  1024u
-
-/* Doubles are figures. */
-struct node_member {
-    char id[REPLICA_ID_MAX];
-    char zone[NODE_ZONE_SIZE]; /* It is empty if the replica has none, or has not been heard. */
-    bool learner, standby;
-    bool connected, joined, foreign; /* these and the rest: as a leader sees it */
-    double match, silent_ms, in_flight, lag_ms, lag_bytes;
-};
-
-struct node_log {
-    const char *role;
-    bool serving, joined;
-    double term, level;
-    double begin, end, persisted, committed, applied, checkpointed; /* entries */
-    double bytes, disk_used, disk_free;
-    double clients, sends_refused, quota_refusals;
-    char damaged[160];
-    uint32_t member_count;
-    struct node_member members[ROUTE_REPLICAS_MAX];
-};
 
 /* A histogram in which old values fade. */
 struct latency {
     double totals[METRIC_BUCKETS], lately[METRIC_BUCKETS];
 };
 
-/* The figures are unknown without an archive. */
-struct node_archive {
-    double bytes, objects, waiting_bytes, backup_age_ms;
-    double requests, request_failures, cache_hits, cache_misses; /* since its start */
-    double failed_ms, damaged_ms;                                /* wall clock */
-    char largest_topics[2800];                                   /* "topic,bytes;..." */
-    bool has_losses; /* The scrubber has found what it cannot repair. */
-    bool has_second_writer;
-};
-
+/* Doubles are figures. */
 struct node {
     struct poll poll;
     uint64_t listed_ms;      /* when a nameserver last named it, loop time */
     int64_t broker_id;       /* there; 0 leads */
     char id[REPLICA_ID_MAX]; /* "n0"; "": not known, or it has no Raft log */
-    struct node_log log;
-    struct node_archive archive;
-    char version[32];
-    char cluster_id[CLUSTER_ID_DIGITS + 1];
-    bool is_exposed[EXPOSURES], tls_files_are_refused, audit_is_failing;
-    bool unread_holds_log, retention_is_blocked, catch_up_is_blocked;
-    bool groups_differ;
-    /* Each holds "name;name;", as many as fit. */
-    char silent_nameservers[NODE_LIST_SIZE], members_not_current[NODE_LIST_SIZE], strangers[NODE_LIST_SIZE];
-    double tls_expires_ms, unread_deleted_ms, forced_deletion_ms; /* wall clock */
-    double unread_deleted;                                        /* messages, since its start */
-    double started_ms, in_rate, out_rate, disk_ratio;
+    struct replica_status log;
+    struct runtime_info info;
     double entries_rate;           /* onto its disk, a second */
     double refused_lately;         /* sends, in a run without a pause of a minute */
     double over_quota_lately;      /* requests, likewise */

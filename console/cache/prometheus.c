@@ -1,7 +1,6 @@
 /* prometheus.c - see prometheus.h. */
 #include "console/cache/prometheus.h"
 
-#include "admin/lags.h"
 #include "common/base/clock.h"
 #include "common/http/http_get.h"
 #include "common/net/addr.h"
@@ -107,9 +106,9 @@ static int read_values(const struct buf *answer, struct time_axis axis, double *
     const struct json *result = json_get(json_get(json_root(doc), "data"), "result");
     const struct json *pairs = result ? json_get(result->first, "values") : NULL;
     for (const struct json *p = pairs ? pairs->first : NULL; p && p->first; p = p->next) {
-        double at = (1000 * lags_fraction(p->first) - (double)axis.first_ms) / (double)axis.step_ms + 0.5;
+        double at = (1000 * json_double(p->first, 0) - (double)axis.first_ms) / (double)axis.step_ms + 0.5;
         if (at >= 0 && at < axis.points && !is_known(values[(size_t)at]))
-            values[(size_t)at] = lags_fraction(p->first->next);
+            values[(size_t)at] = json_double(p->first->next, 0);
     }
     struct str why = json_get_str(json_root(doc), "error");
     int rc =

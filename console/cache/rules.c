@@ -102,7 +102,9 @@ static bool refuses_us(const struct broker *b)
 static void check_replica(struct problems *all, const struct broker *b, const struct health *h,
                           const struct replica *r, bool nameservers_answer)
 {
-    double disk_percent = 100 * r->says->disk_ratio, full_in_ms = node_full_in_ms(r->says);
+    const struct runtime_info *info = &r->says->info;
+    bool unread_holds_log = str_is(info->retention_blocked, "unread");
+    double disk_percent = 100 * info->disk_ratio, full_in_ms = node_full_in_ms(r->says);
     double fsync_ms = latency_p99_ms(&r->says->fsyncs), yesterday_ms = (double)clock_wall_ms() - 24 * HOUR_MS;
     bool about_to_register = !r->poll && r->in_step, is_down = r->why && !about_to_register;
     bool is_behind = h->leader && !r->why && !r->in_step;
@@ -113,26 +115,29 @@ static void check_replica(struct problems *all, const struct broker *b, const st
         {"replicaBehind", is_behind && !r->standby, r->behind, WARNING, MINUTE_MS / 6},
         {"standbyBehind", is_behind && r->standby, r->lag_ms, WARNING, MINUTE_MS / 6},
         {"notRegistered", unlisted && nameservers_answer, UNKNOWN, CRITICAL, MINUTE_MS},
-        {"damaged", r->says->log.damaged[0], UNKNOWN, CRITICAL, 0},
+        {"damaged", r->says->log.damaged.len > 0, UNKNOWN, CRITICAL, 0},
         {"diskHigh", disk_percent > DISK_HIGH_PERCENT, disk_percent,
          disk_percent > DISK_CRITICAL_PERCENT ? CRITICAL : WARNING, 0},
         {"diskFullSoon", full_in_ms < FULL_SOON_MS && r->says->growth_span_ms > HOUR_MS, full_in_ms, WARNING,
          0},
-        {"certificateExpires", r->says->tls_expires_ms < (double)clock_wall_ms() + CERTIFICATE_SOON_MS,
-         UNKNOWN, WARNING, 0},
-        {"certificateNotReloaded", r->says->tls_files_are_refused, UNKNOWN, WARNING, MINUTE_MS},
-        {"auditFailing", r->says->audit_is_failing, UNKNOWN, CRITICAL, MINUTE_MS},
-        {"unreadDeleted", r->says->unread_deleted_ms > yesterday_ms, r->says->unread_deleted, CRITICAL, 0},
-        {"forcedDeletion", r->says->forced_deletion_ms > yesterday_ms, UNKNOWN, WARNING, 0},
-        {"unreadHoldsLog", r->says->unread_holds_log, UNKNOWN, CRITICAL, 0},
-        {"retentionBlocked", r->says->retention_is_blocked, UNKNOWN, WARNING, 5 * MINUTE_MS},
-        {"catchUpBlocked", r->says->catch_up_is_blocked, UNKNOWN, CRITICAL, 0},
-        {"archiveBehind", r->says->archive.backup_age_ms > MINUTE_MS, UNKNOWN, CRITICAL, 0},
-        {"archiveFails", r->says->archive.failed_ms > (double)clock_wall_ms() - MINUTE_MS, UNKNOWN, WARNING,
+        {"certificateExpires",
+         figure_count(info->tls_expires_ms) < (double)clock_wall_ms() + CERTIFICATE_SOON_MS, UNKNOWN, WARNING,
+         0},
+        {"certificateNotReloaded", info->tls_files_are_refused, UNKNOWN, WARNING, MINUTE_MS},
+        {"auditFailing", info->audit_is_failing, UNKNOWN, CRITICAL, MINUTE_MS},
+        {"unreadDeleted", figure_count(info->unread_deleted_ms) > yesterday_ms,
+         figure_count(info->unread_deleted), CRITICAL, 0},
+        {"forcedDeletion", figure_count(info->forced_deletion_ms) > yesterday_ms, UNKNOWN, WARNING, 0},
+        {"unreadHoldsLog", unread_holds_log, UNKNOWN, CRITICAL, 0},
+        {"retentionBlocked", info->retention_blocked.len > 0 && !unread_holds_log, UNKNOWN, WARNING,
          5 * MINUTE_MS},
-        {"archiveDamaged", r->says->archive.has_losses || r->says->archive.damaged_ms > yesterday_ms, UNKNOWN,
-         CRITICAL, 0},
-        {"archiveSecondWriter", r->says->archive.has_second_writer, UNKNOWN, CRITICAL, 0},
+        {"catchUpBlocked", info->catch_up_blocked.len > 0, UNKNOWN, CRITICAL, 0},
+        {"archiveBehind", figure_count(info->archive_backup_age_ms) > MINUTE_MS, UNKNOWN, CRITICAL, 0},
+        {"archiveFails", figure_count(info->archive_error_ms) > (double)clock_wall_ms() - MINUTE_MS, UNKNOWN,
+         WARNING, 5 * MINUTE_MS},
+        {"archiveDamaged", info->archive_losses > 0 || figure_count(info->archive_damage_ms) > yesterday_ms,
+         UNKNOWN, CRITICAL, 0},
+        {"archiveSecondWriter", info->archive_second_writer.len > 0, UNKNOWN, CRITICAL, 0},
         {"diskSlow", fsync_ms > FSYNC_SLOW_MS, fsync_ms, WARNING, 5 * MINUTE_MS},
         {0},
     };
@@ -146,7 +151,7 @@ static void check_replica(struct problems *all, const struct broker *b, const st
 static bool is_exposed(const struct broker *b, enum exposure how)
 {
     for (uint32_t i = 0; i < ROUTE_REPLICAS_MAX; i++)
-        if (b->nodes[i] && b->nodes[i]->is_exposed[how])
+        if (b->nodes[i] && b->nodes[i]->info.is_exposed[how])
             return true;
     return false;
 }
@@ -198,17 +203,17 @@ static void check_others(struct problems *all, const struct fleet *f, const stru
     struct finding member = {"memberNotCurrent", .broker = name, .value = UNKNOWN, .grace_ms = 5 * MINUTE_MS};
     if (!n || !poll_is_up(&n->poll))
         return;
-    for (struct str list = str_of(n->silent_nameservers); list.len > 0;)
+    for (struct str list = n->info.silent_nameservers; list.len > 0;)
         if (str_copy(str_cut(&list, ';'), name, sizeof name) && !fails_us_too(f, name))
             problems_report(all, &silent);
-    for (struct str list = str_of(n->members_not_current); list.len > 0;)
+    for (struct str list = n->info.members_not_current; list.len > 0;)
         if (str_copy(str_cut(&list, ';'), name, sizeof name))
             problems_report(all, &member);
-    for (struct str list = str_of(n->strangers); list.len > 0;)
+    for (struct str list = n->info.strangers; list.len > 0;)
         if (str_copy(str_cut(&list, ';'), name, sizeof name))
             problems_report(
                 all, &(struct finding){"stranger", .broker = name, .value = UNKNOWN, .critical = true});
-    if (n->groups_differ)
+    if (n->info.catalogue_differences > 0)
         problems_report(all, &(struct finding){"groupsDiffer", .value = UNKNOWN, .grace_ms = 15 * MINUTE_MS});
 }
 

@@ -1,6 +1,8 @@
 /* terms.c - see terms.h. */
 #include "console/cache/terms.h"
 
+#include <sys/param.h>
+
 /* Made if need be. NULL: older than all that are kept. */
 static struct term *term_numbered(struct terms *all, double number)
 {
@@ -27,37 +29,36 @@ static const char *cause_named(struct str why)
 }
 
 /* The new leader is the best witness: a replica that was cut off or frozen sees it too long or too late. */
-static void hear_failover(struct terms *all, struct term *t, const struct json *before,
-                          const struct json *office, bool leads)
+static void hear_failover(struct terms *all, struct term *t, const struct status_term *before,
+                          const struct status_term *office, bool leads)
 {
     if (t->cause && !leads)
         return;
-    double ended_ms = figure_in(before, "endedAt");
-    t->cause = cause_named(json_get_str(before, "why"));
-    t->gap_ms = figure_max(figure_in(office, "servingAt"), figure_in(office, "electedAt")) - ended_ms;
-    if (t > all->at && t[-1].number == figure_in(before, "term"))
+    double ended_ms = figure_count(before->ended_ms);
+    t->cause = cause_named(str_of(before->why_ended));
+    t->gap_ms = figure_max(figure_count(office->serving_ms), figure_count(office->elected_ms)) - ended_ms;
+    if (t > all->at && t[-1].number == figure_count(before->term))
         t[-1].ended_ms = ended_ms;
 }
 
 void terms_hear(struct terms *all, const struct json *history, const char *self, uint32_t witness)
 {
-    const struct json *before = NULL;
-    for (const struct json *office = history ? history->first : NULL; office;
-         before = office, office = office->next) {
-        double number = figure_in(office, "term"), elected_ms = figure_in(office, "electedAt");
+    struct status_term office, before = {.term = -1};
+    for (; replica_status_next_term(&history, &office); before = office) {
+        double number = figure_count(office.term), elected_ms = figure_count(office.elected_ms);
         struct term *t = is_known(number + elected_ms) ? term_numbered(all, number) : NULL;
         if (!t)
             continue;
-        (void)str_copy(json_get_str(office, "id"), t->leader, sizeof t->leader);
+        (void)str_copy(str_of(office.leader), t->leader, sizeof t->leader);
         t->elected_ms = figure_min(t->elected_ms, elected_ms);
-        t->serving_ms = figure_min(t->serving_ms, figure_in(office, "servingAt"));
+        t->serving_ms = figure_min(t->serving_ms, figure_count(office.serving_ms));
         if (!is_known(t->ended_ms))
-            t->ended_ms = figure_in(office, "endedAt");
-        if (!before)
+            t->ended_ms = figure_count(office.ended_ms);
+        if (before.term < 0)
             continue;
-        hear_failover(all, t, before, office, strcmp(t->leader, self) == 0);
-        t->parked[witness] = (uint32_t)json_get_i64(office, "parked", 0);
-        t->refused[witness] = (uint32_t)json_get_i64(office, "refused", 0);
+        hear_failover(all, t, &before, &office, strcmp(t->leader, self) == 0);
+        t->parked[witness] = (uint32_t)MAX(office.parked, 0);
+        t->refused[witness] = (uint32_t)MAX(office.refused, 0);
     }
 }
 

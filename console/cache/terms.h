@@ -7,6 +7,7 @@
 
 #include "admin/figure.h"
 #include "client/route/route.h"
+#include "common/protocol/replica_status.h"
 
 #define TERMS_MAX      64u /* the newest are kept */
 #define REPLICA_ID_MAX 24u /* bytes with the NUL */
@@ -26,7 +27,8 @@ struct terms {
     struct term at[TERMS_MAX]; /* the oldest first */
 };
 
-/* `witness`: any number below ROUTE_REPLICAS_MAX that stays the same for the replica called `self`. */
+/* `history` is that of a replica_status.
+ * `witness`: any number below ROUTE_REPLICAS_MAX that stays the same for the replica called `self`. */
 void terms_hear(struct terms *all, const struct json *history, const char *self, uint32_t witness);
 /* The sum of `parked` or `refused`. */
 double term_total(const struct term *t, const uint32_t *by_witness);

@@ -24,9 +24,9 @@ static void decide(const struct question *q, struct str leader_status)
     struct json_doc *doc;
     struct err err;
     snprintf(self, sizeof self, "n%u", q->self - 1);
-    bool yes = json_parse(leader_status, STATUS_NODES_MAX, &doc, &err) == 0 &&
-               json_get_bool(json_root(doc), "serving", false) &&
-               quorum_can_stop(json_root(doc), str_of(self), why);
+    struct replica_status leader;
+    replica_status_read(json_parse(leader_status, STATUS_NODES_MAX, &doc, &err) == 0 ? doc : NULL, &leader);
+    bool yes = leader.serving && quorum_can_stop(&leader, self, why);
     json_free(doc);
     q->done(q->arg, yes ? NULL : why);
 }

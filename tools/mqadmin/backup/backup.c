@@ -52,21 +52,18 @@ struct candidate {
     int64_t applied, committed;
 };
 
-static bool is_healthy_follower(const struct json *status)
+static bool is_healthy_follower(const struct replica_status *s)
 {
-    return str_is(json_get_str(status, "role"), "follower") && json_get_bool(status, "joined", false) &&
-           json_get_str(status, "leader").len > 0 && !json_get(status, "damaged");
+    return strcmp(s->role, "follower") == 0 && s->joined && s->leader[0] != '\0' && s->damaged.len == 0;
 }
 
 static bool has_applied(struct admin *a, const char *address, int64_t index)
 {
-    struct json_doc *doc;
+    struct replica_status status;
     struct err err;
-    if (admin_raft_status(a, address, &doc, &err) != 0)
-        return false;
-    bool has = json_get_i64(json_root(doc), "appliedIndex", 0) >= index;
-    json_free(doc);
-    return has;
+    int rc = status_ask(admin_site(a), address, NULL, &status, &err);
+    json_free(status.doc);
+    return rc == 0 && status.applied >= index;
 }
 
 /* A follower learns of a commit a moment after the leader, so it has a moment to get there. */
@@ -88,18 +85,16 @@ static int choose_replica(struct admin *a, const struct addresses *replicas, con
     bool any_answered = false;
     int rc = err_set(err, ERR_NOT_FOUND, "no replica of the group is known");
     for (uint32_t i = 0; i < replicas->count; i++) {
-        struct json_doc *doc;
-        if ((rc = admin_raft_status(a, replicas->at[i], &doc, err)) != 0)
+        struct replica_status status;
+        if ((rc = status_ask(admin_site(a), replicas->at[i], NULL, &status, err)) != 0)
             continue;
-        const struct json *status = json_root(doc);
-        struct candidate c = {replicas->at[i], json_get_i64(status, "appliedIndex", 0),
-                              json_get_i64(status, "committedIndex", 0)};
+        struct candidate c = {replicas->at[i], status.applied, status.committed};
         any_answered = true;
-        if (json_get_bool(status, "serving", false) && c.committed >= leader.committed)
+        if (status.serving && c.committed >= leader.committed)
             leader = c;
-        else if (is_healthy_follower(status) && c.applied >= follower.applied)
+        else if (is_healthy_follower(&status) && c.applied >= follower.applied)
             follower = c;
-        json_free(doc);
+        json_free(status.doc);
     }
     if (!any_answered)
         return rc;

@@ -33,12 +33,6 @@ int admin_address_json(struct admin *a, const char *address, struct remoting_out
     return site_address_json(admin_site(a), address, q, out, err);
 }
 
-double admin_double(const struct json *object, const char *key)
-{
-    char text[128];
-    return str_copy(json_get_str(object, key), text, sizeof text) ? strtod(text, NULL) : 0;
-}
-
 /* ---- answers that are yes or no ---- */
 
 int admin_tell(struct admin *a, const char *address, struct remoting_out *q, struct str body, struct err *err)

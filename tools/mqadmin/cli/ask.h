@@ -40,7 +40,4 @@ int admin_tell_group(struct admin *a, const struct route_broker *b, struct remot
 /* Nameservers know nothing of each other: all are told, also after one has failed. */
 int admin_tell_namesrvs(struct admin *a, struct remoting_out *q, struct str body, struct err *err) MUSTCHECK;
 
-/* The number with which a member begins: 1.5 for 1.5 and for "1.5 0.3 0.1". Else 0. */
-double admin_double(const struct json *object, const char *key);
-
 #endif

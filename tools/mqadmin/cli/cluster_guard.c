@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "admin/cluster_ids.h"
+#include "admin/status.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/connection.h"
 

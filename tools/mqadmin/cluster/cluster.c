@@ -1,7 +1,9 @@
 /* cluster.c - the figures of brokers (clusterList, brokerStatus), and the verbs that make them clean up. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "admin/absent.h"
+#include "admin/status.h"
 #include "common/auth/exposure.h"
 #include "common/base/clock.h"
 #include "common/protocol/cluster_id.h"
@@ -10,14 +12,6 @@
 
 #define HOUR_MS   3600000.0
 #define KEY_WIDTH 32
-
-/* The member "table" has the figures, all as texts. */
-static int load_figures(struct admin *a, const char *address, struct json_doc **out, struct err *err)
-{
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
-    return admin_address_json(a, address, &q, out, err);
-}
 
 /* ---- clusterList ---- */
 
@@ -38,23 +32,22 @@ static const struct column rate_columns[] = {{"#Cluster Name", "cluster", -22},
                                              {"#Cluster Id", FIELD_CLUSTER_ID, 0},
                                              {0}};
 
-static void report_rates(struct admin *a, const struct json *t)
+static void report_rates(struct admin *a, const struct runtime_info *t)
 {
-    double earliest_ms = admin_double(t, "earliestMessageTimeStamp");
-    report_str(a, t ? json_get_str(t, "brokerVersionDesc") : STR("NO_ANSWER"));
-    report_fmt(a, "%.2f(%.0f,%.0fms)", admin_double(t, "putTps"), admin_double(t, "sendThreadPoolQueueSize"),
-               admin_double(t, "sendThreadPoolQueueHeadWaitTimeMills"));
-    report_fmt(a, "%.2f(%.0f,%.0fms)", admin_double(t, "getTransferredTps"),
-               admin_double(t, "pullThreadPoolQueueSize"),
-               admin_double(t, "pullThreadPoolQueueHeadWaitTimeMills"));
-    report_fmt(a, "%.0f-%.0f(%.1fw, %.1f, %.1f)", admin_double(t, "timerReadBehind"),
-               admin_double(t, "timerOffsetBehind"), admin_double(t, "timerCongestNum") / 10000,
-               admin_double(t, "timerEnqueueTps"), admin_double(t, "timerDequeueTps"));
-    report_i64(a, json_get_i64(t, "pageCacheLockTimeMills", 0));
+    double earliest_ms = figure_or_zero(t->earliest_message_ms);
+    report_text(a, t->table ? t->rocketmq_version : "NO_ANSWER");
+    report_fmt(a, "%.2f(%.0f,%.0fms)", figure_or_zero(t->in_rate), figure_or_zero(t->sends_queued),
+               figure_or_zero(t->send_wait_ms));
+    report_fmt(a, "%.2f(%.0f,%.0fms)", figure_or_zero(t->out_rate), figure_or_zero(t->pulls_queued),
+               figure_or_zero(t->pull_wait_ms));
+    report_fmt(a, "%.0f-%.0f(%.1fw, %.1f, %.1f)", figure_or_zero(t->timer_read_behind),
+               figure_or_zero(t->timer_offset_behind), figure_or_zero(t->timers_waiting) / 10000,
+               figure_or_zero(t->timer_in_rate), figure_or_zero(t->timer_out_rate));
+    report_i64(a, MAX(t->log_locked_ms, 0));
     report_double(a, earliest_ms > 0 ? ((double)clock_wall_ms() - earliest_ms) / HOUR_MS : 0);
-    report_fmt(a, "%.4f", admin_double(t, "commitLogDiskRatio"));
-    report_bool(a, json_get_bool(t, "brokerActive", false));
-    report_str(a, json_get_str(t, FIELD_CLUSTER_ID));
+    report_fmt(a, "%.4f", figure_or_zero(t->disk_ratio));
+    report_bool(a, t->is_active);
+    report_text(a, t->cluster_id);
 }
 
 static const struct column total_columns[] = {{"#Cluster Name", "cluster", -16},
@@ -69,13 +62,13 @@ static const struct column total_columns[] = {{"#Cluster Name", "cluster", -16},
                                               {"#OutTotalToday", NULL, 14},
                                               {0}};
 
-static void report_totals(struct admin *a, const struct json *t)
+static void report_totals(struct admin *a, const struct runtime_info *t)
 {
-    double in = admin_double(t, "msgPutTotalTodayMorning"), out = admin_double(t, "msgGetTotalTodayMorning");
-    report_fmt(a, "%.0f", in - admin_double(t, "msgPutTotalYesterdayMorning"));
-    report_fmt(a, "%.0f", out - admin_double(t, "msgGetTotalYesterdayMorning"));
-    report_fmt(a, "%.0f", admin_double(t, "msgPutTotalTodayNow") - in);
-    report_fmt(a, "%.0f", admin_double(t, "msgGetTotalTodayNow") - out);
+    double in = figure_or_zero(t->in_until_today), out = figure_or_zero(t->out_until_today);
+    report_fmt(a, "%.0f", in - figure_or_zero(t->in_until_yesterday));
+    report_fmt(a, "%.0f", out - figure_or_zero(t->out_until_yesterday));
+    report_fmt(a, "%.0f", figure_or_zero(t->in_until_now) - in);
+    report_fmt(a, "%.0f", figure_or_zero(t->out_until_now) - out);
 }
 
 /* The replicas that are exposed in one way. */
@@ -101,26 +94,24 @@ static void report_exposed(struct admin *a, const struct exposed exposed[EXPOSUR
 static void list_replica(struct admin *a, const struct route_broker *b, const struct route_replica *r,
                          struct exposed exposed[EXPOSURES], struct err *refusal)
 {
-    struct json_doc *doc;
+    struct runtime_info info;
     struct err err;
-    int rc = load_figures(a, r->address, &doc, &err);
-    if (rc == ERR_IO)
+    if (runtime_info_ask(admin_site(a), r->address, &info, &err) == ERR_IO)
         *refusal = err;
-    const struct json *t = rc == 0 ? json_get(json_root(doc), "table") : NULL;
     report_text(a, b->cluster);
     report_text(a, b->name);
     report_i64(a, r->id);
     report_text(a, r->address);
-    report_bool(a, t);
-    report_node(a, t);
+    report_bool(a, info.table);
+    report_node(a, info.table);
     if (admin_has(a, 'm'))
-        report_totals(a, t);
+        report_totals(a, &info);
     else
-        report_rates(a, t);
+        report_rates(a, &info);
     for (enum exposure how = 0; how < EXPOSURES; how++)
-        if (json_get_bool(t, exposure_words[how].figure, false) && exposed[how].count++ == 0)
+        if (info.is_exposed[how] && exposed[how].count++ == 0)
             exposed[how].first = r->address;
-    json_free(doc);
+    json_free(info.doc);
 }
 
 static int by_cluster(const void *a, const void *b)
@@ -168,19 +159,18 @@ static int show_figures(struct admin *a, const struct route_broker *b, const str
                         struct err *err)
 {
     static const struct column columns[] = {{NULL, "address", 0}, {NULL, "runtime", 0}, {0}};
-    struct json_doc *doc;
-    int rc = load_figures(a, r->address, &doc, err);
+    struct runtime_info info;
+    int rc = runtime_info_ask(admin_site(a), r->address, &info, err);
     if (rc != 0)
         return rc;
-    const struct json *figures = json_get(json_root(doc), "table");
     char prefix[sizeof r->address + 1] = "";
     if (b->name[0])
         snprintf(prefix, sizeof prefix, "%-24s ", r->address);
     report_table(a, NULL, columns);
     report_text(a, r->address);
-    report_node(a, figures);
-    report_members(a, prefix, KEY_WIDTH, ": ", figures);
-    json_free(doc);
+    report_node(a, info.table);
+    report_members(a, prefix, KEY_WIDTH, ": ", info.table);
+    json_free(info.doc);
     return 0;
 }
 

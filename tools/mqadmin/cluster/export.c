@@ -1,6 +1,7 @@
 /* export.c - exportMetadata, exportMetrics: what users have made in a cluster and how much they use it, as files. */
 #include "admin/listing.h"
 #include "admin/plans/definitions.h"
+#include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -177,20 +178,17 @@ static void load_flow(struct admin *a, const struct route_broker *b, const char 
     struct err err;
     if (admin_group_json(a, b, &q, &doc, &err) != 0)
         return;
-    t->per_second[flow] = admin_double(json_get(json_root(doc), "statsMinute"), "tps");
-    t->per_day[flow] = admin_double(json_get(json_root(doc), "statsDay"), "sum");
+    t->per_second[flow] = json_double(json_get(json_get(json_root(doc), "statsMinute"), "tps"), 0);
+    t->per_day[flow] = json_double(json_get(json_get(json_root(doc), "statsDay"), "sum"), 0);
     json_free(doc);
 }
 
-static void put_traffic(struct admin *a, const struct route_broker *b, const struct json *figures,
+static void put_traffic(struct admin *a, const struct route_broker *b, const struct runtime_info *info,
                         struct metrics *m)
 {
-    struct traffic t = {
-        .per_second = {admin_double(figures, "putTps"), admin_double(figures, "getTransferredTps")}};
-    t.per_day[FLOW_IN] = admin_double(figures, "msgPutTotalTodayMorning") -
-                         admin_double(figures, "msgPutTotalYesterdayMorning");
-    t.per_day[FLOW_OUT] = admin_double(figures, "msgGetTotalTodayMorning") -
-                          admin_double(figures, "msgGetTotalYesterdayMorning");
+    struct traffic t = {.per_second = {figure_or_zero(info->in_rate), figure_or_zero(info->out_rate)}};
+    t.per_day[FLOW_IN] = figure_or_zero(info->in_until_today) - figure_or_zero(info->in_until_yesterday);
+    t.per_day[FLOW_OUT] = figure_or_zero(info->out_until_today) - figure_or_zero(info->out_until_yesterday);
     load_flow(a, b, TOPIC_HALVES, FLOW_HALVES, &t);
     load_flow(a, b, TOPIC_DELAYED, FLOW_DELAYED, &t);
     put_flows(&m->file.w, "tps", rate_keys, t.per_second);
@@ -230,23 +228,23 @@ static void put_client_kinds(struct admin *a, const struct route_broker *b, cons
     }
 }
 
-static void put_broker(struct admin *a, const struct route_broker *b, const struct json *figures,
+static void put_broker(struct admin *a, const struct route_broker *b, const struct runtime_info *info,
                        const struct metadata *made, struct metrics *m)
 {
     struct jw *w = &m->file.w;
     jw_put_object(w, b->name);
     jw_put_object(w, "runtimeQuota");
     jw_put_object(w, "diskRatio");
-    admin_put_node(w, "commitLogDiskRatio", json_get(figures, "commitLogDiskRatio"));
-    admin_put_node(w, "consumeQueueDiskRatio", json_get(figures, "consumeQueueDiskRatio"));
+    admin_put_node(w, "commitLogDiskRatio", info->raw_disk_ratio);
+    admin_put_node(w, "consumeQueueDiskRatio", info->raw_queue_disk_ratio);
     jw_end_object(w);
-    put_traffic(a, b, figures, m);
-    admin_put_node(w, "messageAverageSize", json_get(figures, "putMessageAverageSize"));
+    put_traffic(a, b, info, m);
+    admin_put_node(w, "messageAverageSize", info->raw_message_size);
     jw_put_i64(w, "topicSize", made->topics.count);
     jw_put_i64(w, "groupSize", made->groups.count);
     jw_end_object(w);
     jw_put_object(w, "runtimeVersion");
-    admin_put_node(w, "rocketmqVersion", json_get(figures, "brokerVersionDesc"));
+    jw_put_cstr(w, "rocketmqVersion", info->rocketmq_version);
     jw_put_array(w, "clientInfo");
     put_client_kinds(a, b, &made->groups, w);
     jw_end_array(w);
@@ -257,14 +255,14 @@ static void put_broker(struct admin *a, const struct route_broker *b, const stru
 static int add_metrics(struct admin *a, const struct route_broker *b, void *metrics, struct err *err)
 {
     struct metadata made = {0};
-    struct json_doc *doc;
-    int rc = load(a, b, GET_BROKER_RUNTIME_INFO, &doc, err);
+    struct runtime_info info;
+    int rc = runtime_info_ask_group(admin_site(a), b, &info, err);
     rc = rc != 0 ? rc : add_metadata(a, b, &made, err);
     if (rc == 0)
-        put_broker(a, b, json_get(json_root(doc), "table"), &made, metrics);
+        put_broker(a, b, &info, &made, metrics);
     release_configs(&made.topics);
     release_configs(&made.groups);
-    json_free(doc);
+    json_free(info.doc);
     return rc;
 }
 

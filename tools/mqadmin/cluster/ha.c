@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "common/base/mem.h"
-#include "common/protocol/quorum.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/raft.h"
@@ -25,12 +24,12 @@ static void print_member(struct admin *a, const char *label, const struct json *
     report_node(a, json_get(object, key));
 }
 
-/* `raft` is the leader's RAFT_STATUS, or NULL. `follower` is an element of its "haConnectionInfo". */
-static bool is_standby(const struct json_doc *raft, const struct json *follower)
+/* `follower` is an element of the leader's "haConnectionInfo". */
+static bool is_standby(const struct replica_status *leader, const struct json *follower)
 {
-    for (const struct json *m = raft ? site_first(raft, "members") : NULL; m; m = m->next)
-        if (str_eq(json_get_str(m, "address"), json_get_str(follower, "addr")))
-            return quorum_is_standby(m);
+    for (const struct status_member *m = leader->members; m < leader->members + leader->member_count; m++)
+        if (str_eq(m->address, json_get_str(follower, "addr")))
+            return m->is_standby;
     return false;
 }
 
@@ -45,10 +44,9 @@ static void print_leader(struct admin *a, const char *address, const struct json
                                             {"#Status", NULL, 16},
                                             {"#TransferFromWhere", NULL, 18},
                                             {0}};
-    struct json_doc *raft;
+    struct replica_status raft;
     struct err ignored; /* RocketMQ's brokers lack the request, and have no standbys. */
-    if (admin_raft_status(a, address, &raft, &ignored) != 0)
-        raft = NULL;
+    (void)!status_ask(admin_site(a), address, NULL, &raft, &ignored);
     report_note(a, "\n#MasterAddr\t%s\n", address);
     print_member(a, "#MasterCommitLogMaxOffset\t", json_root(doc), "masterCommitLogMaxOffset");
     report_note(a, "#SlaveNum\t%u\n", json_count(json_get(json_root(doc), "haConnectionInfo")));
@@ -59,15 +57,15 @@ static void print_leader(struct admin *a, const char *address, const struct json
         report_node(a, json_get(f, "slaveAckOffset"));
         report_node(a, json_get(f, "diff"));
         if (json_get(f, "transferredByteInSecond"))
-            report_double(a, admin_double(f, "transferredByteInSecond") / 1024);
+            report_double(a, json_double(json_get(f, "transferredByteInSecond"), 0) / 1024);
         else
             report_text(a, "-"); /* our brokers do not measure it */
-        report_text(a, is_standby(raft, f)                 ? "Standby"
+        report_text(a, is_standby(&raft, f)                ? "Standby"
                        : json_get_bool(f, "inSync", false) ? "OK"
                                                            : "Fall Behind");
         report_node(a, json_get(f, "transferFromWhere"));
     }
-    json_free(raft);
+    json_free(raft.doc);
 }
 
 static void print_follower(struct admin *a, const struct json *status)
@@ -130,7 +128,7 @@ static void report_set(struct admin *a, const struct route_broker *b, int64_t te
     report_note(a, "\n#brokerName\t%s\n#MasterAddr\t%s\n#MasterEpoch\t%lld\n", b->name, leader,
                 (long long)term);
     report_note(a, "#SyncStateSetNums\t%.0f\n\nInSyncReplica:\t%s\n",
-                1 + admin_double(json_root(ha), "inSyncSlaveNums"), leader);
+                1 + json_double(json_get(json_root(ha), "inSyncSlaveNums"), 0), leader);
     for (const struct json *f = site_first(ha, "haConnectionInfo"); f && !a->json; f = f->next)
         print_member(a, json_get_bool(f, "inSync", false) ? "InSyncReplica:\t" : "NotInSyncReplica:\t", f,
                      "addr");
@@ -141,15 +139,16 @@ static int show_set(struct admin *a, const struct route_broker *b, void *arg, st
     (void)arg;
     if (!admin_allows(a, 'b', b->name))
         return err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker named %s", admin_value(a, 'b'));
-    struct json_doc *raft, *ha = NULL;
-    int rc = admin_raft_status(a, b->replicas[0].address, &raft, err);
+    struct replica_status raft;
+    struct json_doc *ha = NULL;
+    int rc = status_ask(admin_site(a), b->replicas[0].address, NULL, &raft, err);
     rc = rc != 0 ? rc : load_ha(a, b->replicas[0].address, &ha, err);
     if (rc == 0 && !json_get_bool(json_root(ha), "master", false))
         rc = err_set(err, ERR_NOT_LEADER, "the nameserver knows no leader of %s just now", b->name);
     if (rc == 0)
-        report_set(a, b, json_get_i64(json_root(raft), "term", 0), ha);
+        report_set(a, b, raft.term, ha);
     json_free(ha);
-    json_free(raft);
+    json_free(raft.doc);
     return rc;
 }
 

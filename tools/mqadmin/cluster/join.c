@@ -2,9 +2,9 @@
 #include <stdlib.h>
 
 #include "admin/catalogue_status.h"
-#include "admin/cluster_ids.h"
 #include "admin/listing.h"
 #include "admin/plans/member_index.h"
+#include "admin/status.h"
 #include "common/base/mem.h"
 #include "common/protocol/internal_names.h"
 #include "tools/mqadmin/cli/ask.h"

@@ -6,6 +6,7 @@
 
 #include "admin/messages/refill.h"
 #include "admin/static_layout.h"
+#include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/copies.h"
@@ -44,20 +45,15 @@ static int find_shared_end(const struct lost_values *v, const struct json *line,
                            struct err *err)
 {
     const struct route_broker *group = route_find(v->groups, t->broker);
-    int64_t promoted_ms = json_get_i64(line, "promotionTimestamp", 0), changed_ms;
+    int64_t promoted_ms = json_get_i64(line, "promotionTimestamp", 0);
     if (!group || promoted_ms == 0)
         return 0;
-    struct remoting_out request;
-    struct json_doc *doc;
-    remoting_request(&request, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
-    int rc = site_group_json(v->site, group, &request, &doc, err);
-    if (rc != 0)
-        return rc;
-    struct str changed = json_get_str(json_get(json_root(doc), "table"), "historyChangedTime");
-    if (str_to_i64(changed, &changed_ms) && changed_ms == promoted_ms)
+    struct runtime_info info;
+    int rc = runtime_info_ask_group(v->site, group, &info, err);
+    if (rc == 0 && info.history_changed_ms == promoted_ms)
         t->shared_end = t->fork_position;
-    json_free(doc);
-    return 0;
+    json_free(info.doc);
+    return rc;
 }
 
 static int open_refill(const struct lost_values *v, struct lost_topic *t, bool is_static, struct err *err)

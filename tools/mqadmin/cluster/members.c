@@ -6,7 +6,6 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/quorum.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/raft.h"
@@ -117,13 +116,11 @@ static bool removes_standby(struct admin *a)
     if (admin_find_replicas(a, &replicas, &ignored) != 0)
         return false;
     for (uint32_t i = 0; i < replicas.count; i++) {
-        struct json_doc *doc;
-        if (admin_raft_status(a, replicas.at[i], &doc, &ignored) != 0)
+        struct replica_status status;
+        if (status_ask(admin_site(a), replicas.at[i], NULL, &status, &ignored) != 0)
             continue;
-        bool is_standby =
-            quorum_is_standby(quorum_find(json_root(doc), "members", str_of(admin_value(a, 'r'))));
-        json_free(doc);
-        return is_standby;
+        json_free(status.doc);
+        return admin_has(a, 'r') && replica_status_member(&status, admin_value(a, 'r'))->is_standby;
     }
     return false;
 }

@@ -7,11 +7,11 @@
 #include "tools/mqadmin/cluster/promote_site.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
-#include "common/protocol/quorum.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/site_survey.h"
 
@@ -27,39 +27,36 @@ struct promotion {
     struct err failure;
 };
 
-static bool has_better_log(const struct json *a, const struct json *b)
+static bool has_better_log(const struct replica_status *a, const struct replica_status *b)
 {
-    static const char *const keys[] = {"promotedInTerm", "ledgerEndTerm", "ledgerEndIndex"};
-    for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
-        if (json_get_i64(a, keys[i], 0) != json_get_i64(b, keys[i], 0))
-            return json_get_i64(a, keys[i], 0) > json_get_i64(b, keys[i], 0);
-    return false;
+    if (a->promoted_in_term != b->promoted_in_term)
+        return a->promoted_in_term > b->promoted_in_term;
+    return a->end_term != b->end_term ? a->end_term > b->end_term : a->end > b->end;
 }
 
-static bool is_usable(const struct json *status)
+static bool is_usable(const struct replica_status *s)
 {
-    return json_get_i64(status, "ledgerEndIndex", 0) > 0 && !json_get_bool(status, "superseded", false) &&
-           (json_get_bool(status, "joined", false) || json_get_bool(status, "fenced", false));
+    return s && s->end > 0 && !s->superseded && (s->joined || s->fenced);
 }
 
 static const struct surveyed_replica *find_best(const struct admin *a, const struct surveyed_group *g)
 {
     const struct surveyed_replica *best = NULL;
     for (const struct surveyed_replica *r = g->replicas; r < g->replicas + g->count; r++)
-        if (is_usable(surveyed_status(r)) && site_has_zone(a, json_get_str(surveyed_status(r), "zone")) &&
-            (!best || has_better_log(surveyed_status(r), surveyed_status(best))))
+        if (is_usable(&r->status) && site_has_zone(a, r->status.zone) &&
+            (!best || has_better_log(&r->status, &best->status)))
             best = r;
     return best;
 }
 
 /* Returns true if a majority of the voters answers us, and not all of it is of the site. */
 static bool old_site_has_quorum(const struct admin *a, const struct surveyed_group *g,
-                                const struct json *status)
+                                const struct replica_status *status)
 {
     uint32_t voters = 0, answering = 0, outside = 0;
-    for (const struct json *m = json_first(status, "members"); m; m = m->next) {
-        bool answers = quorum_is_voter(m) && is_usable(surveyed_member(g, json_get_str(m, "id")));
-        voters += quorum_is_voter(m);
+    for (const struct status_member *m = status->members; m < status->members + status->member_count; m++) {
+        bool answers = m->is_voter && is_usable(surveyed_member(g, m->id));
+        voters += m->is_voter;
         answering += answers;
         outside += answers && !site_has_member(a, g, status, m);
     }
@@ -68,18 +65,17 @@ static bool old_site_has_quorum(const struct admin *a, const struct surveyed_gro
 
 static int choose_site(const struct admin *a, const struct surveyed_group *g, struct promotion *p)
 {
-    const struct json *status = surveyed_status(p->best);
+    const struct replica_status *status = &p->best->status;
     char present[SITE_TEXT_MAX] = "";
     uint32_t count = 0, usable = 0;
     p->site[0] = '\0';
-    for (const struct json *m = json_first(status, "members"); m; m = m->next) {
-        struct str id = json_get_str(m, "id");
+    for (const struct status_member *m = status->members; m < status->members + status->member_count; m++) {
         if (!site_has_member(a, g, status, m))
             continue;
-        site_text_add(p->site, id);
+        site_text_add(p->site, m->id);
         count++;
-        if (is_usable(surveyed_member(g, id))) {
-            site_text_add(present, id);
+        if (is_usable(surveyed_member(g, m->id))) {
+            site_text_add(present, m->id);
             usable++;
         }
     }
@@ -98,7 +94,7 @@ static int choose_site(const struct admin *a, const struct surveyed_group *g, st
 static void plan_group(const struct admin *a, const struct surveyed_group *g, struct promotion *p)
 {
     const struct surveyed_replica *leader = surveyed_leader(g);
-    struct str zone = leader ? json_get_str(surveyed_status(leader), "zone") : STR("");
+    struct str zone = leader ? leader->status.zone : STR("");
     p->serves = site_has_zone(a, zone);
     p->best = find_best(a, g);
     if (p->serves)
@@ -106,12 +102,12 @@ static void plan_group(const struct admin *a, const struct surveyed_group *g, st
     if (!p->best)
         err_set(&p->failure, ERR_NOT_FOUND, "no replica in %s answers and has a usable log",
                 admin_value(a, 'z'));
-    else if (leader || old_site_has_quorum(a, g, surveyed_status(p->best)))
+    else if (leader || old_site_has_quorum(a, g, &p->best->status))
         err_set(&p->failure, ERR_BUSY,
                 "the old site still has a quorum: use switchSite, or stop its brokers");
     else if (choose_site(a, g, p) == 0) {
-        p->newest_ms = json_get_i64(surveyed_status(p->best), "newestTime", 0);
-        p->last_entry = json_get_i64(surveyed_status(p->best), "ledgerEndIndex", 0);
+        p->newest_ms = MAX(p->best->status.newest_ms, 0);
+        p->last_entry = p->best->status.end;
     }
 }
 

@@ -1,6 +1,7 @@
 /* raft.c - raftStatus, transferLeader, electMaster: who leads a group, and how far its replicas are. */
 #include "tools/mqadmin/cluster/raft.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -12,33 +13,15 @@
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/planning.h"
 
-static const char *entry(const struct json *table, const char *key, char text[64])
-{
-    if (!str_copy(json_get_str(table, key), text, 64))
-        text[0] = '\0';
-    return text;
-}
-
 /* ---- raftStatus ---- */
-
-int admin_raft_status(struct admin *a, const char *address, struct json_doc **out, struct err *err)
-{
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
-    remoting_put_bool(&q, "history", admin_has(a, 'H'));
-    return admin_address_json(a, address, &q, out, err);
-}
 
 bool admin_is_replica(struct admin *a, const char *address, const char *id)
 {
-    struct json_doc *doc;
+    struct replica_status status;
     struct err err;
-    char self[64];
-    if (admin_raft_status(a, address, &doc, &err) != 0)
-        return false;
-    bool is = strcmp(entry(json_root(doc), "self", self), id) == 0;
-    json_free(doc);
-    return is;
+    int rc = status_ask(admin_site(a), address, NULL, &status, &err);
+    json_free(status.doc);
+    return rc == 0 && strcmp(status.self, id) == 0;
 }
 
 bool admin_find_waiting(struct admin *a, char *text, size_t size)
@@ -50,127 +33,101 @@ bool admin_find_waiting(struct admin *a, char *text, size_t size)
         return false;
     for (uint32_t i = 0; i < c->broker_count && !found; i++) {
         const struct route_broker *b = &c->brokers[i];
-        struct json_doc *doc;
-        if (b->replica_count == 0 || admin_raft_status(a, b->replicas[0].address, &doc, &err) != 0)
+        struct replica_status s;
+        if (b->replica_count == 0 || status_ask(admin_site(a), b->replicas[0].address, NULL, &s, &err) != 0)
             continue;
-        struct str missing = json_get_str(json_root(doc), "waitsFor");
-        found = missing.len > 0;
+        found = s.waits_for.len > 0;
         if (found)
-            snprintf(text, size, "group %s has no leader and waits for %.*s", b->name, (int)missing.len,
-                     missing.p);
-        json_free(doc);
+            snprintf(text, size, "group %s has no leader and waits for %.*s", b->name, (int)s.waits_for.len,
+                     s.waits_for.p);
+        json_free(s.doc);
     }
     free(c);
     return found;
 }
 
 /* By the leader's list, because a learner may be in no route yet, or not even run. */
-static void print_changes(const struct json *s)
+static void print_change(const struct replica_status *s, const struct status_member *m)
 {
-    const struct json *members = json_get_bool(s, "serving", false) ? json_get(s, "members") : NULL;
-    for (const struct json *m = members ? members->first : NULL; m; m = m->next) {
-        char group[64], id[64], address[64], state[64];
-        if (strcmp(entry(m, "state", state), "voter") != 0 && strcmp(state, "standby") != 0)
-            escape_printf("%-22s  %-5s  %-22s %s\n", entry(s, "group", group), entry(m, "id", id),
-                          entry(m, "address", address), state);
-    }
+    if (strcmp(m->state, "voter") != 0 && !m->is_standby)
+        escape_printf("%-22s  %-5s  %-22.*s %s\n", s->group, m->id, (int)m->address.len,
+                      m->address.len > 0 ? m->address.p : "", m->state);
 }
 
 /* A dead replica is in no route, so it has no row of its own. Nor has one that was told to join, until it has. */
-static void print_away(const struct json *s)
+static void print_away(const struct replica_status *s, const struct status_member *m)
 {
-    const struct json *peers = json_get_bool(s, "serving", false) ? json_get(s, "peers") : NULL;
-    char id[64];
-    for (const struct json *p = peers ? peers->first : NULL; p; p = p->next) {
-        if (!json_get_bool(p, "connected", true)) {
-            escape_printf("    cannot reach: %s\n", entry(p, "id", id));
-            /* A standby's lag matters most while it is away. */
-            if (!json_get(p, "lagMs") || !json_get_bool(p, "joined", true))
-                continue;
-        }
-        if (json_get_bool(p, "foreign", false))
-            escape_printf("    left out: %s has entries of another history\n", entry(p, "id", id));
-        else if (json_get(p, "lagMs") && !json_get_bool(p, "joined", true))
-            escape_printf("    standby: %s is new or fenced\n", entry(p, "id", id));
-        else if (json_get(p, "lagMs"))
-            escape_printf("    standby: %s lacks %lld ms, %lld bytes\n", entry(p, "id", id),
-                          (long long)json_get_i64(p, "lagMs", 0), (long long)json_get_i64(p, "lagBytes", 0));
-        else if (!json_get_bool(p, "joined", true))
-            escape_printf("    being refilled: %s has entry %lld of %lld, and no vote yet\n",
-                          entry(p, "id", id), (long long)json_get_i64(p, "match", 0),
-                          (long long)json_get_i64(s, "ledgerEndIndex", 0));
+    bool is_new = m->match >= 0 && !m->joined, has_lag = m->lag_ms >= 0;
+    if (!m->connected) {
+        escape_printf("    cannot reach: %s\n", m->id);
+        if (!has_lag || is_new) /* A standby's lag matters most while it is away. */
+            return;
     }
+    if (m->foreign)
+        escape_printf("    left out: %s has entries of another history\n", m->id);
+    else if (has_lag && is_new)
+        escape_printf("    standby: %s is new or fenced\n", m->id);
+    else if (has_lag)
+        escape_printf("    standby: %s lacks %" PRId64 " ms, %" PRId64 " bytes\n", m->id, m->lag_ms,
+                      m->lag_bytes);
+    else if (is_new)
+        escape_printf("    being refilled: %s has entry %" PRId64 " of %" PRId64 ", and no vote yet\n", m->id,
+                      m->match, s->end);
 }
 
-static void print_remark(const struct json *s, const char *key)
+static void print_remark(const char *name, struct str text)
 {
-    struct str text = json_get_str(s, key);
     if (text.len > 0)
-        escape_printf("    %s: %.*s\n", key, (int)text.len, text.p);
+        escape_printf("    %s: %.*s\n", name, (int)text.len, text.p);
 }
 
-static void print_disk(const struct json *disk)
+static void print_history(const struct json *at)
 {
-    escape_printf("    disk: log %lld MiB, %lld MiB used, %lld MiB free\n",
-                  (long long)json_get_i64(disk, "logBytes", 0) >> 20,
-                  (long long)json_get_i64(disk, "usedBytes", 0) >> 20,
-                  (long long)json_get_i64(disk, "freeBytes", 0) >> 20);
-}
-
-static void print_history(const struct json *history)
-{
-    for (const struct json *o = history ? history->first : NULL; o; o = o->next) {
-        char text[64], time[32];
-        int64_t ended_ms = json_get_i64(o, "endedAt", 0);
-        escape_printf("    term %lld: %s from %s", (long long)json_get_i64(o, "term", 0),
-                      entry(o, "id", text), admin_time(json_get_i64(o, "electedAt", 0), time));
-        if (ended_ms > 0)
-            escape_printf(" to %s, %s", admin_time(ended_ms, time), entry(o, "why", text));
-        if (o->next)
-            escape_printf("; %lld ms without a leader",
-                          (long long)(json_get_i64(o->next, "electedAt", 0) - ended_ms));
+    struct status_term t, next;
+    for (bool has_next = replica_status_next_term(&at, &next); has_next;) {
+        char time[32];
+        t = next;
+        has_next = replica_status_next_term(&at, &next);
+        escape_printf("    term %" PRId64 ": %s from %s", t.term, t.leader, admin_time(t.elected_ms, time));
+        if (t.ended_ms > 0)
+            escape_printf(" to %s, %s", admin_time(t.ended_ms, time), t.why_ended);
+        if (has_next)
+            escape_printf("; %" PRId64 " ms without a leader", next.elected_ms - MAX(t.ended_ms, 0));
         escape_printf("\n");
     }
 }
 
-static bool is_standby(const struct json *s)
+static void print_status(const struct admin *a, const char *address, const struct replica_status *s)
 {
-    for (const struct json *m = json_first(s, "members"); m; m = m->next)
-        if (str_eq(json_get_str(m, "id"), json_get_str(s, "self")))
-            return str_is(json_get_str(m, "state"), "standby");
-    return false;
-}
-
-static void print_status(const struct admin *a, const char *address, const struct json *s)
-{
-    char group[64], self[64], role[64], leader[64];
-    escape_printf("%-22s  %-5s  %-22s %-13s %8lld  %-7s %12lld %12lld %12lld %12lld %10lld\n",
-                  entry(s, "group", group), entry(s, "self", self), address,
-                  is_standby(s) ? "standby" : entry(s, "role", role), (long long)json_get_i64(s, "term", 0),
-                  entry(s, "leader", leader), (long long)json_get_i64(s, "ledgerBeginIndex", 0),
-                  (long long)json_get_i64(s, "ledgerEndIndex", 0),
-                  (long long)json_get_i64(s, "committedIndex", 0),
-                  (long long)json_get_i64(s, "appliedIndex", 0), (long long)json_get_i64(s, "elections", 0));
-    if (json_get_bool(s, "superseded", false))
+    escape_printf("%-22s  %-5s  %-22s %-13s %8" PRId64 "  %-7s %12" PRId64 " %12" PRId64 " %12" PRId64
+                  " %12" PRId64 " %10" PRId64 "\n",
+                  s->group, s->self, address,
+                  replica_status_member(s, s->self)->is_standby ? "standby" : s->role, s->term, s->leader,
+                  s->begin, s->end, s->committed, s->applied, s->elections);
+    if (s->superseded)
         escape_printf("    fenced: another site was promoted\n");
-    print_remark(s, "stalled");
-    print_remark(s, "damaged");
-    print_remark(s, "repaired");
-    if (admin_has(a, 'D') && json_get(s, "disk"))
-        print_disk(json_get(s, "disk"));
-    print_history(json_get(s, "history"));
-    print_away(s);
-    print_changes(s);
+    print_remark("stalled", s->stalled);
+    print_remark("damaged", s->damaged);
+    print_remark("repaired", s->repaired);
+    if (admin_has(a, 'D') && s->log_bytes >= 0)
+        escape_printf("    disk: log %" PRId64 " MiB, %" PRId64 " MiB used, %" PRId64 " MiB free\n",
+                      s->log_bytes >> 20, s->disk_used >> 20, s->disk_free >> 20);
+    print_history(s->history);
+    for (uint32_t i = 0; s->serving && i < s->member_count; i++)
+        if (strcmp(s->members[i].id, s->self) != 0)
+            print_away(s, &s->members[i]);
+    for (uint32_t i = 0; s->serving && i < s->member_count; i++)
+        print_change(s, &s->members[i]);
 }
 
 static void show_status(struct admin *a, const char *name, const char *address, struct admin_out *json)
 {
-    struct json_doc *doc;
+    struct replica_status status;
     struct err err;
-    int rc = admin_raft_status(a, address, &doc, &err);
+    int rc = status_ask(admin_site(a), address, admin_has(a, 'H') ? "history" : NULL, &status, &err);
     if (!a->json) {
         if (rc == 0)
-            print_status(a, address, json_root(doc));
+            print_status(a, address, &status);
         else
             escape_printf("%-22s  %-5s  %-22s %s\n", name, "", address, err.text);
     } else {
@@ -179,14 +136,13 @@ static void show_status(struct admin *a, const char *name, const char *address, 
         jw_put_cstr(&json->w, "address", address);
         if (rc == 0) {
             jw_key(&json->w, "status");
-            jw_node(&json->w, json_root(doc));
+            jw_node(&json->w, json_root(status.doc));
         } else {
             jw_put_cstr(&json->w, "error", err.text);
         }
         jw_end_object(&json->w);
     }
-    if (rc == 0)
-        json_free(doc);
+    json_free(status.doc);
 }
 
 static void show_all(struct admin *a, const struct route *c, struct admin_out *json)

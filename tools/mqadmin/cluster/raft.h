@@ -2,12 +2,11 @@
 #ifndef TOOLS_MQADMIN_RAFT_H
 #define TOOLS_MQADMIN_RAFT_H
 
+#include "admin/status.h"
 #include "tools/mqadmin/cli/verb.h"
 
 #define CONTROLLER_OPTION {'a', "controllerAddress", OPT_UNUSED, NO_EFFECT "a group elects by itself"}
 
-/* The answer of one replica to RAFT_STATUS. json_free(*out). */
-int admin_raft_status(struct admin *a, const char *address, struct json_doc **out, struct err *err) MUSTCHECK;
 /* True when a group cannot work because replicas are missing; then `text` is "group g has no
  * leader and waits for n2 at ...". */
 bool admin_find_waiting(struct admin *a, char *text, size_t size);

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/protocol/quorum.h"
@@ -24,69 +25,60 @@ struct verdict {
     char self[16], why[QUORUM_TEXT_MAX];
 };
 
+enum subject { ABOUT_READINESS, ABOUT_STOPPING, ABOUT_DRAIN };
+
 struct question {
-    const char *yes_key, *why_key; /* in the answer to RAFT_STATUS */
+    enum subject subject;
+    const char *yes_key; /* in the request and in our output */
     const char *yes_text, *no_text;
-    /* Decides from the leader's status, for a broker of an earlier release, whose answer lacks these keys. */
-    bool (*from_leader)(const struct json *leader, struct str id, char why[QUORUM_TEXT_MAX]);
+    /* Decides from the leader's status, for a broker of an earlier release, which cannot answer the question. */
+    bool (*from_leader)(const struct replica_status *leader, const char *id, char why[QUORUM_TEXT_MAX]);
     int64_t wait_s;
 };
 
-static int ask_status(struct admin *a, const char *address, const char *key, struct json_doc **out,
-                      struct err *err)
-{
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
-    if (key)
-        remoting_put_bool(&q, key, true);
-    return admin_address_json(a, address, &q, out, err);
-}
-
 /* ---- brokers of earlier releases ---- */
 
-static bool is_leader_of(const struct json *status, const struct json *own)
+static bool is_leader_of(const struct replica_status *s, const struct replica_status *own)
 {
-    return json_get_bool(status, "serving", false) &&
-           str_eq(json_get_str(status, "group"), json_get_str(own, "group")) &&
-           str_eq(json_get_str(status, "self"), json_get_str(own, "leader"));
+    return s->serving && strcmp(s->group, own->group) == 0 && strcmp(s->self, own->leader) == 0;
 }
 
-/* A broker answers for the nameservers, so it can name the other replicas itself. NULL: no leader was found. */
-static struct json_doc *find_leader(struct admin *a, const struct addresses *broker, const struct json *own)
+/* A broker answers for the nameservers, so it can name the other replicas itself. False: no leader was found. */
+static bool find_leader(struct admin *a, const struct addresses *broker, const struct replica_status *own,
+                        struct replica_status *out)
 {
     struct route *cluster;
     struct err err;
     if (site_brokers((struct site){a->asker, broker}, &cluster, &err) != 0)
-        return NULL;
-    struct json_doc *found = NULL;
-    for (const struct route_broker *b = cluster->brokers; b < cluster->brokers + cluster->broker_count; b++) {
+        return false;
+    bool found = false;
+    for (const struct route_broker *b = cluster->brokers;
+         !found && b < cluster->brokers + cluster->broker_count; b++) {
         int leader = route_leader(b);
-        struct json_doc *doc;
-        if (found || leader < 0 || ask_status(a, b->replicas[leader].address, NULL, &doc, &err) != 0)
+        if (leader < 0 || status_ask(admin_site(a), b->replicas[leader].address, NULL, out, &err) != 0)
             continue;
-        if (is_leader_of(json_root(doc), own))
-            found = doc;
-        else
-            json_free(doc);
+        found = is_leader_of(out, own);
+        if (!found)
+            json_free(out->doc);
     }
     free(cluster);
     return found;
 }
 
 static void decide_from_leader(struct admin *a, const struct question *q, const struct addresses *broker,
-                               const struct json *own, struct verdict *v)
+                               const struct replica_status *own, struct verdict *v)
 {
     char why[QUORUM_TEXT_MAX] = "no leader of the group can be reached";
-    bool leads = is_leader_of(own, own);
-    struct json_doc *doc = leads ? NULL : find_leader(a, broker, own);
-    v->yes = (leads || doc) && q->from_leader(leads ? own : json_root(doc), str_of(v->self), why);
+    struct replica_status other;
+    bool leads = is_leader_of(own, own), found = !leads && find_leader(a, broker, own, &other);
+    v->yes = (leads || found) && q->from_leader(leads ? own : &other, v->self, why);
     snprintf(v->why, sizeof v->why, "%s", v->yes ? "" : why);
-    json_free(doc);
+    json_free(found ? other.doc : NULL);
 }
 
-static bool is_healthy(const struct json *leader, struct str id, char why[QUORUM_TEXT_MAX])
+static bool is_healthy(const struct replica_status *leader, const char *id, char why[QUORUM_TEXT_MAX])
 {
-    enum replica_health health = quorum_health(leader, id);
+    enum replica_health health = replica_status_member(leader, id)->health;
     snprintf(why, QUORUM_TEXT_MAX, "it %s", quorum_health_text(health));
     return health == REPLICA_HEALTHY;
 }
@@ -96,23 +88,21 @@ static bool is_healthy(const struct json *leader, struct str id, char why[QUORUM
 static int ask_once(struct admin *a, const struct question *q, const struct addresses *broker,
                     struct verdict *v, struct err *err)
 {
-    struct json_doc *doc;
-    int rc = ask_status(a, broker->at[0], q->yes_key, &doc, err);
+    struct replica_status s;
+    int rc = status_ask(admin_site(a), broker->at[0], q->yes_key, &s, err);
     if (rc != 0)
         return rc;
-    const struct json *status = json_root(doc);
-    struct str why = json_get_str(status, q->why_key);
-    *v = (struct verdict){.yes = json_get_bool(status, q->yes_key, false),
-                          .is_final = json_get_bool(status, "drainEnded", false),
-                          .clients = json_get_i64(status, "drainClients", 0)};
+    int64_t answer = (const int64_t[]){s.is_ready, s.can_stop, s.is_drained}[q->subject];
+    struct str why = (const struct str[]){s.why_not_ready, s.why_cannot_stop, s.why_not_drained}[q->subject];
+    *v = (struct verdict){.yes = answer > 0, .is_final = s.drain_ended, .clients = MAX(s.drain_clients, 0)};
     snprintf(v->why, sizeof v->why, "%.*s", (int)why.len, why.len > 0 ? why.p : "");
-    if (!str_copy(json_get_str(status, "self"), v->self, sizeof v->self) || v->self[0] == '\0')
+    if (!str_copy(str_of(s.self), v->self, sizeof v->self) || v->self[0] == '\0')
         rc = err_set(err, ERR_UNSUPPORTED, "%s is no replica of a Raft group", broker->at[0]);
-    else if (!json_get(status, q->yes_key) && !q->from_leader)
+    else if (answer < 0 && !q->from_leader)
         rc = err_set(err, ERR_UNSUPPORTED, "%s runs a release that cannot drain: use canStop", broker->at[0]);
-    else if (!json_get(status, q->yes_key))
-        decide_from_leader(a, q, broker, status, v);
-    json_free(doc);
+    else if (answer < 0)
+        decide_from_leader(a, q, broker, &s, v);
+    json_free(s.doc);
     return rc;
 }
 
@@ -183,9 +173,9 @@ static int run_question(struct admin *a, const struct question *q, struct err *e
 /* ---- the verbs ---- */
 
 static const struct question stop_question = {
-    "canStop", "cannotStop", "can be stopped", "cannot be stopped now: ", quorum_can_stop, 0};
+    ABOUT_STOPPING, "canStop", "can be stopped", "cannot be stopped now: ", quorum_can_stop, 0};
 static const struct question drain_question = {
-    "drained", "notDrained", "is drained and can be stopped", "cannot be stopped now: ", NULL, DRAIN_WAIT_S};
+    ABOUT_DRAIN, "drained", "is drained and can be stopped", "cannot be stopped now: ", NULL, DRAIN_WAIT_S};
 
 static int can_stop(struct admin *a, struct err *err)
 {
@@ -261,7 +251,7 @@ static const struct admin_verb drain_replica_verb = {
 
 static int wait_ready(struct admin *a, struct err *err)
 {
-    static const struct question q = {"ready",          "notReady", "is ready",
+    static const struct question q = {ABOUT_READINESS,  "ready",    "is ready",
                                       "is not ready: ", is_healthy, READY_WAIT_S};
     return run_question(a, &q, err);
 }

@@ -61,14 +61,15 @@ static void ask_replicas(struct admin *a, struct site_survey *s, bool also_silen
                     *q = questions;
     for (struct surveyed_group *g = s->groups; g < s->groups + s->count; g++)
         for (struct surveyed_replica *r = g->replicas; r < g->replicas + g->count; r++)
-            (q++)->address = also_silent_ones || r->status ? r->address : "";
+            (q++)->address = also_silent_ones || r->status.doc ? r->address : "";
     ask_all(a, questions, (uint32_t)(q - questions), RAFT_STATUS);
     q = questions;
     for (struct surveyed_group *g = s->groups; g < s->groups + s->count; g++) {
         for (struct surveyed_replica *r = g->replicas; r < g->replicas + g->count; r++, q++) {
-            json_free(r->status);
-            if (!q->answer || json_parse(buf_str(q->answer), SITE_NODES_MAX, &r->status, NULL) != 0)
-                r->status = NULL;
+            struct json_doc *doc;
+            bool has_answered = q->answer && json_parse(buf_str(q->answer), SITE_NODES_MAX, &doc, NULL) == 0;
+            json_free(r->status.doc);
+            replica_status_read(has_answered ? doc : NULL, &r->status);
             buf_unref(q->answer);
         }
     }
@@ -164,35 +165,32 @@ void site_survey_release(struct site_survey *s)
 {
     for (struct surveyed_group *g = s->groups; g < s->groups + s->count; g++)
         for (uint32_t i = 0; i < g->count; i++)
-            json_free(g->replicas[i].status);
+            json_free(g->replicas[i].status.doc);
     free(s->groups);
 }
 
 /* ---- Reading the answers ---- */
 
-static bool leads_later(const struct json *a, const struct json *b)
+static bool leads_later(const struct replica_status *a, const struct replica_status *b)
 {
-    int64_t a_promoted = json_get_i64(a, "promotedInTerm", 0),
-            b_promoted = json_get_i64(b, "promotedInTerm", 0);
-    return a_promoted != b_promoted ? a_promoted > b_promoted
-                                    : json_get_i64(a, "term", 0) > json_get_i64(b, "term", 0);
+    return a->promoted_in_term != b->promoted_in_term ? a->promoted_in_term > b->promoted_in_term
+                                                      : a->term > b->term;
 }
 
 const struct surveyed_replica *surveyed_leader(const struct surveyed_group *g)
 {
     const struct surveyed_replica *leader = NULL;
     for (const struct surveyed_replica *r = g->replicas; r < g->replicas + g->count; r++)
-        if (json_get_bool(surveyed_status(r), "serving", false) &&
-            (!leader || leads_later(surveyed_status(r), surveyed_status(leader))))
+        if (r->status.serving && (!leader || leads_later(&r->status, &leader->status)))
             leader = r;
     return leader;
 }
 
-const struct json *surveyed_member(const struct surveyed_group *g, struct str id)
+const struct replica_status *surveyed_member(const struct surveyed_group *g, const char *id)
 {
     for (const struct surveyed_replica *r = g->replicas; r < g->replicas + g->count; r++)
-        if (r->status && str_eq(json_get_str(surveyed_status(r), "self"), id))
-            return surveyed_status(r);
+        if (r->status.doc && strcmp(r->status.self, id) == 0)
+            return &r->status;
     return NULL;
 }
 
@@ -205,20 +203,21 @@ bool site_has_zone(const struct admin *a, struct str zone)
     return false;
 }
 
-static struct str zone_of(const struct surveyed_group *g, const struct json *member)
+static struct str zone_of(const struct surveyed_group *g, const struct status_member *member)
 {
-    const struct json *own = surveyed_member(g, json_get_str(member, "id"));
-    return json_get_str(own ? own : member, "zone");
+    const struct replica_status *own = surveyed_member(g, member->id);
+    return own ? own->zone : str_of(member->zone);
 }
 
 static bool is_known_zone(const struct site_survey *s, struct str name)
 {
     for (const struct surveyed_group *g = s->groups; g < s->groups + s->count; g++) {
         const struct surveyed_replica *leader = surveyed_leader(g);
-        for (const struct json *m = leader ? json_first(surveyed_status(leader), "members") : NULL; m;
-             m = m->next)
-            if (zone_of(g, m).len == name.len && strncasecmp(name.p, zone_of(g, m).p, name.len) == 0)
+        for (uint32_t i = 0; leader && i < leader->status.member_count; i++) {
+            struct str zone = zone_of(g, &leader->status.members[i]);
+            if (zone.len == name.len && strncasecmp(name.p, zone.p, name.len) == 0)
                 return true;
+        }
     }
     return false;
 }
@@ -233,30 +232,29 @@ int site_check_zones(const struct admin *a, const struct site_survey *s, struct 
     return 0;
 }
 
-static bool is_on_standby_side(const struct json *member)
+static bool is_on_standby_side(const struct status_member *member)
 {
-    return str_is(json_get_str(member, "state"), "standby") ||
-           str_is(json_get_str(member, "state"), "demoting");
+    return member->is_standby || strcmp(member->state, "demoting") == 0;
 }
 
 /* The zone of a replica that is down may be unknown. It then goes with its side, the voters or the standbys, if all the
  * others there belong to the site. */
-bool site_has_member(const struct admin *a, const struct surveyed_group *g, const struct json *status,
-                     const struct json *member)
+bool site_has_member(const struct admin *a, const struct surveyed_group *g,
+                     const struct replica_status *status, const struct status_member *member)
 {
-    if (zone_of(g, member).len > 0 || surveyed_member(g, json_get_str(member, "id")))
+    if (zone_of(g, member).len > 0 || surveyed_member(g, member->id))
         return site_has_zone(a, zone_of(g, member));
     uint32_t inside = 0, outside = 0;
-    for (const struct json *m = json_first(status, "members"); m; m = m->next)
+    for (const struct status_member *m = status->members; m < status->members + status->member_count; m++)
         if (zone_of(g, m).len > 0 && is_on_standby_side(m) == is_on_standby_side(member))
             ++*(site_has_zone(a, zone_of(g, m)) ? &inside : &outside);
     return inside > 0 && outside == 0;
 }
 
-void site_text_add(char text[SITE_TEXT_MAX], struct str id)
+void site_text_add(char text[SITE_TEXT_MAX], const char *id)
 {
     size_t len = strlen(text);
-    snprintf(text + len, SITE_TEXT_MAX - len, "%s%.*s", len > 0 ? "," : "", (int)id.len, id.p);
+    snprintf(text + len, SITE_TEXT_MAX - len, "%s%s", len > 0 ? "," : "", id);
 }
 
 /* ---- Requests ---- */

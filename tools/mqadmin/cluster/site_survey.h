@@ -6,6 +6,7 @@
 #ifndef TOOLS_MQADMIN_SITE_SURVEY_H
 #define TOOLS_MQADMIN_SITE_SURVEY_H
 
+#include "admin/status.h"
 #include "tools/mqadmin/cli/verb.h"
 
 #define SITE_TEXT_MAX 128u /* "n3,n4,n5" */
@@ -17,7 +18,7 @@
 
 struct surveyed_replica {
     char address[ADDRESSES_TEXT_MAX];
-    struct json_doc *status; /* RAFT_STATUS; NULL if it has not answered */
+    struct replica_status status; /* It is empty if the replica has not answered. */
 };
 
 struct surveyed_group {
@@ -38,22 +39,18 @@ int site_survey_make(struct admin *a, struct site_survey *s, struct err *err) MU
 void site_survey_refresh(struct admin *a, struct site_survey *s);
 void site_survey_release(struct site_survey *s);
 
-static inline const struct json *surveyed_status(const struct surveyed_replica *r)
-{
-    return r->status ? json_root(r->status) : NULL;
-}
 /* Returns the serving leader of the latest promotion and term, or NULL. */
 const struct surveyed_replica *surveyed_leader(const struct surveyed_group *g);
 /* Returns the status of the replica with this id, or NULL if it has not answered. */
-const struct json *surveyed_member(const struct surveyed_group *g, struct str id);
+const struct replica_status *surveyed_member(const struct surveyed_group *g, const char *id);
 /* Returns true if the zone is one of -z. */
 bool site_has_zone(const struct admin *a, struct str zone);
 /* Refuses a name in -z that no leader knows as a member's zone. */
 int site_check_zones(const struct admin *a, const struct site_survey *s, struct err *err) MUSTCHECK;
-/* Returns true if this element of the "members" of `status` belongs to the site of -z. */
-bool site_has_member(const struct admin *a, const struct surveyed_group *g, const struct json *status,
-                     const struct json *member);
-void site_text_add(char text[SITE_TEXT_MAX], struct str id);
+/* Returns true if this member of `status` belongs to the site of -z. */
+bool site_has_member(const struct admin *a, const struct surveyed_group *g,
+                     const struct replica_status *status, const struct status_member *member);
+void site_text_add(char text[SITE_TEXT_MAX], const char *id);
 
 struct site_progress {
     bool done;

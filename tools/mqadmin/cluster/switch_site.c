@@ -11,7 +11,6 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
-#include "common/protocol/quorum.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/site_survey.h"
 
@@ -29,32 +28,22 @@ struct group_switch {
     struct site_progress progress, told;
 };
 
-static int64_t lag_of(const struct json *leader, struct str id)
-{
-    for (const struct json *peer = json_first(leader, "peers"); peer; peer = peer->next)
-        if (str_eq(json_get_str(peer, "id"), id))
-            return json_get_i64(peer, "lagMs", 0);
-    return 0;
-}
-
 static int plan_group(const struct admin *a, const struct surveyed_group *g, struct group_switch *out,
                       struct err *err)
 {
     const struct surveyed_replica *leader = surveyed_leader(g);
     if (!leader)
         return err_set(err, ERR_BUSY, "%s has no leader; if its site is lost, see promoteSite", g->name);
-    const struct json *status = surveyed_status(leader);
+    const struct replica_status *status = &leader->status;
     uint32_t count = 0, usable = 0;
     *out = (struct group_switch){.turn = (uint32_t)(leader - g->replicas)};
-    for (const struct json *m = json_first(status, "members"); m; m = m->next) {
-        struct str id = json_get_str(m, "id");
+    for (const struct status_member *m = status->members; m < status->members + status->member_count; m++) {
         bool is_inside = site_has_member(a, g, status, m);
-        enum replica_health health = quorum_health(status, id);
-        site_text_add(is_inside ? out->site : out->others, id);
+        site_text_add(is_inside ? out->site : out->others, m->id);
         count += is_inside;
-        usable += is_inside && (health == REPLICA_HEALTHY || health == REPLICA_BEHIND);
-        if (is_inside && lag_of(status, id) > out->lag_ms)
-            out->lag_ms = lag_of(status, id);
+        usable += is_inside && (m->health == REPLICA_HEALTHY || m->health == REPLICA_BEHIND);
+        if (is_inside && m->lag_ms > out->lag_ms)
+            out->lag_ms = m->lag_ms;
     }
     if (count == 0)
         return err_set(err, ERR_NOT_FOUND, "%s has no replica in %s", g->name, admin_value(a, 'z'));

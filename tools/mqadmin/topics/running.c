@@ -56,7 +56,7 @@ static void print_rates(struct admin *a, const struct json *first)
     for (const struct json *m = first; m; m = m->next) {
         report_str(a, m->key);
         for (const struct column *c = columns + 1; c->key; c++)
-            report_double(a, admin_double(m, c->key));
+            report_double(a, json_double(json_get(m, c->key), 0));
         report_node(a, json_get(m, "consumeFailedMsgs"));
     }
 }

@@ -241,7 +241,7 @@ static int load_rows(struct admin *a, const struct route_broker *b, const char *
         return rc;
     for (const struct json *e = json_first(json_root(doc), "offsetTable"); e; e = e->next)
         take_row(e, rows);
-    *tps += admin_double(json_root(doc), "topicPutTps");
+    *tps += json_double(json_get(json_root(doc), "topicPutTps"), 0);
     json_free(doc);
     return 0;
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "admin/status.h"
 #include "common/config/conf.h"
 #include "tools/mqmigrate/live/master.h"
 
@@ -158,17 +159,12 @@ int rocketmq_prove_fence(struct site site, const char *address, struct err *err)
 
 int rocketmq_check_idle(struct site site, const char *address, struct err *err)
 {
-    struct json_doc *doc;
-    int rc = ask_json(site, address, GET_BROKER_RUNTIME_INFO, &doc, err);
-    if (rc != 0)
-        return rc;
-    const struct json *table = json_get(json_root(doc), "table");
+    struct runtime_info info;
+    int rc = runtime_info_ask(site, address, &info, err);
     /* With transientStorePoolEnable, acknowledged messages reach the log late. */
-    struct str buffered = json_get_str(table, "remainHowManyDataToCommit");
-    if (json_get_i64(table, "pageCacheLockTimeMills", 0) > 0 ||
-        (buffered.len > 0 && !str_is(buffered, "0 B")))
+    if (info.log_locked_ms > 0 || (info.uncommitted_size.len > 0 && !str_is(info.uncommitted_size, "0 B")))
         rc = err_set(err, ERR_AGAIN, "%s is still writing its log", address);
-    json_free(doc);
+    json_free(info.doc);
     return rc;
 }
 

@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <sys/param.h>
 
+#include "admin/status.h"
 #include "client/base/denial.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -225,20 +226,23 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
                     "%s fails to report its log's range until its old files have expired: it was upgraded in "
                     "place to DLedger, or its oldest message came over IPv6",
                     m->address);
-    const struct json *table = doc ? json_get(json_root(doc), "table") : NULL;
+    struct runtime_info info;
+    runtime_info_read(doc, &info);
+    const char *absent = info.log_begin < 0         ? "commitLogMinOffset"
+                         : info.unindexed_bytes < 0 ? "dispatchBehindBytes"
+                         : info.started_ms < 0      ? "bootTimestamp"
+                                                    : NULL;
     *out = (struct master_log){
-        .begin = get_unsigned(table, "commitLogMinOffset"),
-        .end = get_unsigned(table, "commitLogMaxOffset"),
-        .unindexed_bytes = get_unsigned(table, "dispatchBehindBytes"),
-        .unflushed_bytes = parse_size(json_get_str(table, "remainHowManyDataToFlush")),
-        .boot_ms = get_unsigned(table, "bootTimestamp"),
+        .begin = (uint64_t)MAX(info.log_begin, 0),
+        .end = (uint64_t)MAX(info.log_end, 0),
+        .unindexed_bytes = (uint64_t)MAX(info.unindexed_bytes, 0),
+        .unflushed_bytes = parse_size(info.unflushed_size),
+        .boot_ms = (uint64_t)MAX(info.started_ms, 0),
     };
-    if (rc == 0 && json_get_i64(table, "commitLogMaxOffset", -1) < (int64_t)out->begin)
+    if (rc == 0 && info.log_end < (int64_t)out->begin)
         rc = err_set(err, ERR_MALFORMED, "%s reports no valid commitLogMaxOffset", m->address);
-    static const char *const needed[] = {"commitLogMinOffset", "dispatchBehindBytes", "bootTimestamp"};
-    for (size_t i = 0; rc == 0 && i < sizeof needed / sizeof *needed; i++)
-        if (!json_get(table, needed[i]))
-            rc = err_set(err, ERR_MALFORMED, "%s reports no %s", m->address, needed[i]);
+    if (rc == 0 && absent)
+        rc = err_set(err, ERR_MALFORMED, "%s reports no %s", m->address, absent);
     json_free(doc);
     if (rc == 0) {
         m->log_begin = out->begin;

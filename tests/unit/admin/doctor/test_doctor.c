@@ -36,25 +36,30 @@ static void set_json(struct json_doc **doc, const char *format, ...)
     ck_assert_msg(json_parse(str_of(text), 1000, doc, &err) == 0, "%s: %s", text, err.text);
 }
 
+#define SET_STATUS(status, ...) \
+    (set_json(&(status)->doc, __VA_ARGS__), replica_status_read((status)->doc, status))
+#define SET_INFO(info, ...) (set_json(&(info)->doc, __VA_ARGS__), runtime_info_read((info)->doc, info))
+
 static void set_info(uint32_t replica, const char *more)
 {
-    set_json(&group->replicas[replica].info, "{'table':{" BROKER_VITALS "%s}}", more);
+    SET_INFO(&group->replicas[replica].info, "{'table':{" BROKER_VITALS "%s}}", more);
 }
 
 static void set_leader(const char *more_of_n2, const char *more)
 {
-    set_json(&group->replicas[0].status,
-             "{'self':'n0','leader':'n0','serving':true,'term':2,'ledgerEndIndex':100,'committedIndex':100,"
-             "'members':[" VOTERS "],'peers':[{'id':'n1'," GOOD_PEER "},{'id':'n2'," GOOD_PEER "%s}]%s}",
-             more_of_n2, more);
+    SET_STATUS(&group->replicas[0].status,
+               "{'self':'n0','leader':'n0','serving':true,'term':2,'ledgerEndIndex':100,'committedIndex':100,"
+               "'members':[" VOTERS "],'peers':[{'id':'n1'," GOOD_PEER "},{'id':'n2'," GOOD_PEER "%s}]%s}",
+               more_of_n2, more);
 }
 
 static void fail_contact(struct server_facts *s, enum contact contact)
 {
-    json_free(s->status);
-    json_free(s->info);
+    json_free(s->status.doc);
+    json_free(s->info.doc);
     free(s->known);
-    s->status = s->info = NULL;
+    replica_status_read(NULL, &s->status);
+    runtime_info_read(NULL, &s->info);
     s->known = NULL;
     s->contact = contact;
     err_set(&s->cause, ERR_CLOSED, "the cause");
@@ -73,7 +78,7 @@ static void begin(void)
         group->route.replicas[i].id = i == 0 ? 0 : i + 1;
         snprintf(s->address, sizeof s->address, "10.0.0.%u:1", i);
         s->asked_ms = NOW;
-        set_json(&s->status, "{'self':'n%u','leader':'n0'}", i);
+        SET_STATUS(&s->status, "{'self':'n%u','leader':'n0'}", i);
         set_info(i, i == 1 ? ",'lastBackupTime':'999827200000'" : ""); /* 48 hours ago */
     }
     set_leader("", "");
@@ -84,7 +89,7 @@ static void begin(void)
         s->known = mem_new(1, sizeof *s->known + sizeof group->route);
         s->known->broker_count = 1;
         s->known->brokers[0] = group->route;
-        set_json(&s->info, "{'table':{" VITALS "}}");
+        SET_INFO(&s->info, "{'table':{" VITALS "}}");
     }
 }
 
@@ -92,7 +97,7 @@ static void add_replica(uint32_t i)
 {
     group->route.replicas[group->route.replica_count++].id = i + 1;
     group->replicas[i].asked_ms = NOW;
-    set_json(&group->replicas[i].status, "{'self':'n%u','leader':'n0'}", i);
+    SET_STATUS(&group->replicas[i].status, "{'self':'n%u','leader':'n0'}", i);
     set_info(i, "");
 }
 
@@ -211,16 +216,16 @@ START_TEST(an_address_that_only_we_cannot_reach)
     fail_contact(&group->replicas[2], CONTACT_DENIED);
     fail_contact(&group->replicas[0], CONTACT_UNREACHABLE);
     expect("critical addressUnreachable the cause;critical denied n2 the cause;");
-    set_json(&group->replicas[1].status, "{'self':'n1','leader':''}");
+    SET_STATUS(&group->replicas[1].status, "{'self':'n1','leader':''}");
     expect("critical noLeader 1;critical addressUnreachable the cause;critical denied n2 the cause;");
 }
 END_TEST
 
 START_TEST(addresses_that_mislead_clients)
 {
-    set_json(&group->replicas[2].status, "{'self':'n1','leader':'n0'}");
+    SET_STATUS(&group->replicas[2].status, "{'self':'n1','leader':'n0'}");
     expect("critical wrongReplica n2 n1;");
-    set_json(&group->replicas[2].status, "{'self':'n2','leader':'n0'}");
+    SET_STATUS(&group->replicas[2].status, "{'self':'n2','leader':'n0'}");
     fail_contact(&group->group_address, CONTACT_UNREACHABLE);
     expect("critical groupAddressUnreachable the cause;");
     group->group_address = (struct server_facts){0};
@@ -268,9 +273,9 @@ END_TEST
 START_TEST(other_releases_give_a_finding_and_are_checked_as_far_as_possible)
 {
     for (uint32_t i = 0; i < 3; i++)
-        set_json(&group->replicas[i].info, "{'table':{'commitLogDiskRatio':'0.%u'}}", i == 0 ? 9 : 1);
-    json_free(group->replicas[2].status);
-    group->replicas[2].status = NULL;
+        SET_INFO(&group->replicas[i].info, "{'table':{'commitLogDiskRatio':'0.%u'}}", i == 0 ? 9 : 1);
+    json_free(group->replicas[2].status.doc);
+    replica_status_read(NULL, &group->replicas[2].status);
     expect("critical diskHigh n0 90 85;warning oldRelease n0;warning oldRelease n1;note otherSoftware n2;");
 }
 END_TEST
@@ -280,9 +285,9 @@ START_TEST(nameservers_and_what_they_know)
     nameservers[1].known->broker_count = 0;
     expect("warning notRegistered;");
     fail_contact(&nameservers[1], CONTACT_UNREACHABLE);
-    set_json(&nameservers[0].info, "{'table':{" VITALS ",'openAccess':'true'}}");
+    SET_INFO(&nameservers[0].info, "{'table':{" VITALS ",'openAccess':'true'}}");
     expect("critical openAccess;critical nameserverDown the cause;");
-    set_json(&nameservers[0].info, "{}");
+    SET_INFO(&nameservers[0].info, "{}");
     facts.group_count = 0;
     expect("critical nameserverDown the cause;critical noBrokers;note otherSoftware;");
     facts.absent = mem_new(facts.absent_count = 1, sizeof *facts.absent);
@@ -344,7 +349,7 @@ END_TEST
 START_TEST(a_follower_knows_the_zone_of_a_replica_that_is_away)
 {
     set_leader(",'connected':false", ",'members':[" VOTERS_IN("a", "b", "") "]");
-    set_json(&group->replicas[1].status, "{'self':'n1','members':[" VOTERS_IN("a", "b", "a") "]}");
+    SET_STATUS(&group->replicas[1].status, "{'self':'n1','members':[" VOTERS_IN("a", "b", "a") "]}");
     expect("critical noQuorumMargin 2 3;warning replicaDown n2;" UNGUARDED);
 }
 END_TEST
@@ -352,10 +357,10 @@ END_TEST
 START_TEST(standbys_are_no_missing_majority)
 {
     for (uint32_t i = 0; i < 3; i++)
-        set_json(&group->replicas[i].status, "{'self':'n%u','members':[{'id':'n%u','state':'standby'}]}", i,
-                 i);
+        SET_STATUS(&group->replicas[i].status, "{'self':'n%u','members':[{'id':'n%u','state':'standby'}]}", i,
+                   i);
     expect("critical onlyStandbys;");
-    set_json(&group->replicas[2].status, "{'self':'n2','superseded':true}");
+    SET_STATUS(&group->replicas[2].status, "{'self':'n2','superseded':true}");
     expect("critical noLeader 1;critical superseded n2;");
 }
 END_TEST
@@ -468,7 +473,7 @@ START_TEST(a_critical_fault_stays_critical_when_its_server_stops_answering)
     grow_to_five_voters();
     set_info(3, ",'lastBackupTime':'999999999000'");
     expect("");
-    set_json(&s->info, "{'table':{" VITALS ",'tlsExpiryTimestamp':'1'}}");
+    SET_INFO(&s->info, "{'table':{" VITALS ",'tlsExpiryTimestamp':'1'}}");
     ck_assert_uint_eq(critical_findings(), 1);
     fail_contact(s, ways[_i / SERVERS]);
     ck_assert_uint_eq(critical_findings(), 1);

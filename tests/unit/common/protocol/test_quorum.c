@@ -40,10 +40,11 @@ static struct json_doc *status_of(const char *group)
 START_TEST(a_majority_of_the_voters_must_be_left)
 {
     char why[QUORUM_TEXT_MAX] = "";
-    struct json_doc *status = status_of(cases[_i].group);
-    bool allowed = quorum_can_stop(json_root(status), str_of(cases[_i].stops), why);
+    struct replica_status status;
+    replica_status_read(status_of(cases[_i].group), &status);
+    bool allowed = quorum_can_stop(&status, cases[_i].stops, why);
     ck_assert_msg(allowed == cases[_i].allowed, "%s without %s: %s", cases[_i].group, cases[_i].stops, why);
-    json_free(status);
+    json_free(status.doc);
 }
 END_TEST
 

@@ -71,7 +71,7 @@ static void hear(struct terms *all, uint32_t witness, int ended_ms)
     struct json_doc *doc;
     struct err err;
     ck_assert_int_eq(json_parse(str_of(text), 100, &doc, &err), 0);
-    terms_hear(all, json_root(doc), witness == 1 ? "n1" : "n2", witness);
+    terms_hear(all, json_root(doc)->first, witness == 1 ? "n1" : "n2", witness);
     json_free(doc);
 }
 

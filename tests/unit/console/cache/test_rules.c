@@ -61,7 +61,7 @@ END_TEST
 START_TEST(an_open_replica_opens_its_group_also_while_it_is_silent)
 {
     ck_assert(!is_found("openAccess"));
-    node.is_exposed[EXPOSURE_ACCESS] = true;
+    node.info.is_exposed[EXPOSURE_ACCESS] = true;
     ck_assert(is_found("openAccess") && !is_found("openReplicaPort") && !is_found("clearText"));
     node.poll.why = "unreachable";
     ck_assert(is_found("openAccess"));
@@ -71,7 +71,7 @@ END_TEST
 START_TEST(an_audit_trail_that_is_not_written)
 {
     ck_assert(!is_found("auditFailing"));
-    node.audit_is_failing = true;
+    node.info.audit_is_failing = true;
     ck_assert(is_found("auditFailing"));
 }
 END_TEST
@@ -79,9 +79,9 @@ END_TEST
 START_TEST(a_loss_in_the_archive_is_a_problem_although_nobody_reads)
 {
     ck_assert(!is_found("archiveDamaged"));
-    node.archive.has_losses = true;
+    node.info.archive_losses = 1;
     ck_assert(is_found("archiveDamaged") && !is_found("archiveSecondWriter"));
-    node.archive.has_second_writer = true;
+    node.info.archive_second_writer = STR("a clone");
     ck_assert(is_found("archiveSecondWriter"));
 }
 END_TEST
@@ -89,11 +89,11 @@ END_TEST
 START_TEST(deletions_are_problems_for_a_day)
 {
     ck_assert(!is_found("unreadDeleted") && !is_found("forcedDeletion"));
-    node.unread_deleted_ms = (double)clock_wall_ms() - 23 * 3600e3;
-    node.forced_deletion_ms = (double)clock_wall_ms() - 25 * 3600e3;
+    node.info.unread_deleted_ms = (int64_t)clock_wall_ms() - 23 * INT64_C(3600000);
+    node.info.forced_deletion_ms = (int64_t)clock_wall_ms() - 25 * INT64_C(3600000);
     ck_assert(is_found("unreadDeleted") && !is_found("forcedDeletion"));
-    node.unread_deleted_ms -= 2 * 3600e3;
-    node.forced_deletion_ms += 2 * 3600e3;
+    node.info.unread_deleted_ms -= 2 * INT64_C(3600000);
+    node.info.forced_deletion_ms += 2 * INT64_C(3600000);
     ck_assert(!is_found("unreadDeleted") && is_found("forcedDeletion"));
 }
 END_TEST
@@ -101,7 +101,7 @@ END_TEST
 START_TEST(a_certificate_that_is_not_taken)
 {
     ck_assert(!is_found("certificateNotReloaded") && !is_found("certificateExpires"));
-    node.tls_files_are_refused = true;
+    node.info.tls_files_are_refused = true;
     ck_assert(is_found("certificateNotReloaded"));
 }
 END_TEST
@@ -109,14 +109,14 @@ END_TEST
 START_TEST(a_full_disk_is_not_over_when_its_broker_dies)
 {
     struct problems all = {0};
-    node.disk_ratio = 0.99;
+    node.info.disk_ratio = 0.99;
     rules_apply(&all, &fleet, &census, &history);
     node.poll.why = "unreachable";
     rules_apply(&all, &fleet, &census, &history);
     ck_assert(has(&all, "diskHigh") && has(&all, "brokerDown"));
     ck_assert(!has(&all, "notRegistered")); /* it was in its grace, and nobody has seen it last */
     node.poll.why = NULL;
-    node.disk_ratio = 0.5;
+    node.info.disk_ratio = 0.5;
     rules_apply(&all, &fleet, &census, &history);
     ck_assert(!has(&all, "diskHigh") && !has(&all, "brokerDown"));
     problems_release(&all);
@@ -174,9 +174,13 @@ START_TEST(a_standby_is_judged_by_its_lag_in_time_and_has_no_vote)
     node.log.serving = true;
     node.log.end = 2 * IN_STEP_ENTRIES;
     node.log.member_count = 2;
-    node.log.members[0] = (struct node_member){.id = "n0"};
-    node.log.members[1] = (struct node_member){
-        .id = "n1", .standby = true, .connected = true, .joined = true, .lag_ms = 30000 + _i};
+    node.log.members[0] = (struct status_member){.id = "n0", .is_voter = true};
+    node.log.members[1] = (struct status_member){.id = "n1",
+                                                 .is_standby = true,
+                                                 .connected = true,
+                                                 .silent_ms = 1,
+                                                 .joined = true,
+                                                 .lag_ms = 30000 + _i};
     ck_assert_int_eq(is_found("standbyBehind"), _i);
     ck_assert(!is_found("replicaBehind"));
     struct health health;
@@ -202,13 +206,13 @@ START_TEST(a_replica_names_the_faults_of_other_servers)
 {
     ck_assert(!is_found("nameserverSilent") && !is_found("memberNotCurrent") && !is_found("groupsDiffer"));
     nameserver.poll = (struct poll){.address = "x:1", .answered_ms = 1};
-    strcpy(node.silent_nameservers, "x:1;y:1;");
-    strcpy(node.members_not_current, "c;d;");
-    node.groups_differ = true;
+    node.info.silent_nameservers = STR("x:1;y:1;");
+    node.info.members_not_current = STR("c;d;");
+    node.info.catalogue_differences = 1;
     ck_assert(minutes_until("memberNotCurrent:c:") == 5 && minutes_until("memberNotCurrent:d:") == 5);
     ck_assert(minutes_until("groupsDiffer::") == 15 && minutes_until("nameserverSilent::x:1") == 5);
     ck_assert(!is_found("stranger") && !is_found("strangerRefused"));
-    strcpy(node.strangers, "s;");
+    node.info.strangers = STR("s;");
     nameserver.refuses_stranger = true;
     ck_assert(is_found("stranger") && minutes_until("strangerRefused::x:1") == 1);
     nameserver.poll.why = "unreachable";
