@@ -47,10 +47,19 @@ static bool deletes(const struct plan *plan)
     return false;
 }
 
+/* A new user or rule says that by itself. */
+static void warn_of_widening(struct plan *plan)
+{
+    for (const struct step *s = plan->steps; s < plan->steps + plan->count; s++)
+        if (s->before && effects_of(plan, s) & EFFECT_WIDENS_ACCESS)
+            plan_warn(plan, "accessWidens");
+}
+
 /* By what the plan does, not by its name: an undo can delete a topic, and a reset can skip a million messages. */
 static void assess(struct proposal *p)
 {
     count_objects(p);
+    warn_of_widening(p->plan);
     bool is_grave = p->objects > 1 || deletes(p->plan) || plan_warns(p->plan, "becomesSuper") ||
                     plan_sums(p->plan).skipped > PROPOSAL_SKIPS_AT_EASE;
     p->risk = is_grave ? RISK_HIGH : p->wish.action->risk;

@@ -1430,5 +1430,6 @@ export default {
     'hint.sourceIps': 'Such as 10.1.0.0/16, ::1. Leave it empty for any address',
     'warning.passwordReplaced': 'Clients with the old password are refused from then on.',
     'warning.rulesDeleted': 'The user’s rules are deleted with it, and its clients are refused.',
+    'warning.accessWidens': 'This widens access: it may allow what is refused now.',
     'warning.becomesSuper': 'A Super user has every right, and can read all passwords.',
 };

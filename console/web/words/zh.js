@@ -1361,5 +1361,6 @@ export default {
     'hint.sourceIps': '例如 10.1.0.0/16, ::1。留空表示不限',
     'warning.passwordReplaced': '此后使用旧密码的客户端将被拒绝。',
     'warning.rulesDeleted': '该用户的规则会一并删除，其客户端将被拒绝。',
+    'warning.accessWidens': '这会扩大访问范围：目前被拒绝的操作可能会被允许。',
     'warning.becomesSuper': '超级用户拥有全部权限，并能读取所有密码。',
 };
