@@ -158,7 +158,7 @@ static bool names_topic_type(const struct step *s)
 {
     struct json_doc *after = value_parse(s->after);
     const struct json *attributes = json_get(json_root(after), "attributes");
-    bool does = json_get(attributes, "message.type") || json_get(attributes, "cleanup.policy");
+    bool does = json_get(attributes, ATTR_MESSAGE_TYPE) || json_get(attributes, ATTR_CLEANUP_POLICY);
     json_free(after);
     return does;
 }

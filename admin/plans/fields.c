@@ -13,18 +13,13 @@
 
 #define OBJECTS_AT_ONCE 100u /* So many of the longest values fit into one response. */
 
-/* Returns the next of a topic's settings that the catalogue has as a field of its own, beginning with NULL. */
-static const struct model_row *next_setting(const struct model_row *row)
-{
-    do
-        row = row ? model_next(row) : model_rows(MODEL_TOPIC);
-    while (row && (row->parent || model_has_members(row) || row->id == ROW_STATIC_QUEUES));
-    return row;
-}
+/* The catalogue has these settings of a topic beside its attributes. */
+static const enum model_id topic_settings[] = {ROW_READ_QUEUES, ROW_WRITE_QUEUES,   ROW_PERM,
+                                               ROW_ORDER,       ROW_TOPIC_SYS_FLAG, ROW_NONE};
 
-static const char *field_of(const struct model_row *row)
+static const char *field_of(enum model_id id)
 {
-    return row->field ? row->field : row->name;
+    return model_row(id)->field ? model_row(id)->field : model_name(id);
 }
 
 /* Direct plans have kinds of their own, with the same names. */
@@ -37,9 +32,9 @@ static bool is_named(const struct step_kind *kind, const char *name)
 
 void fields_add_named(struct share_names *fields, const struct json *settings)
 {
-    for (const struct model_row *row = NULL; (row = next_setting(row));)
-        if (json_get(settings, row->name))
-            share_names_add(fields, field_of(row), STR(""));
+    for (const enum model_id *id = topic_settings; *id; id++)
+        if (json_get(settings, model_name(*id)))
+            share_names_add(fields, field_of(*id), STR(""));
     for (const struct json *a = json_first(settings, "attributes"); a; a = a->next)
         share_names_add(fields, FIELD_ATTRIBUTE, a->key);
 }
@@ -51,9 +46,9 @@ static bool topics_agree(const char *field, const struct json *a, const struct j
         return str_eq(json_get_str(json_get(a, "attributes"), key),
                       json_get_str(json_get(b, "attributes"), key));
     }
-    for (const struct model_row *row = NULL; (row = next_setting(row));)
-        if (strcmp(field, field_of(row)) == 0 &&
-            json_get_i64(a, row->name, 0) != json_get_i64(b, row->name, 0))
+    for (const enum model_id *id = topic_settings; *id; id++)
+        if (strcmp(field, field_of(*id)) == 0 &&
+            json_get_i64(a, model_name(*id), 0) != json_get_i64(b, model_name(*id), 0))
             return false;
     return true;
 }
@@ -127,11 +122,11 @@ static void write_topic(struct jw *w, struct site site, const char *topic, const
     jw_object(w);
     if (str_is(json_get_str(fields, FIELD_DEFINITION), TOPIC_IS_STATIC))
         jw_put_i64(w, STATIC_KEY, count_static_queues(site, topic));
-    for (const struct model_row *row = NULL; (row = next_setting(row));)
-        if (json_get(fields, field_of(row)))
-            jw_put_str(w, row->name,
-                       strcmp(field_of(row), FIELD_QUEUES) == 0 ? str_cut(&queues, ' ')
-                                                                : json_get_str(fields, field_of(row)));
+    for (const enum model_id *id = topic_settings; *id; id++)
+        if (json_get(fields, field_of(*id)))
+            jw_put_str(w, model_name(*id),
+                       strcmp(field_of(*id), FIELD_QUEUES) == 0 ? str_cut(&queues, ' ')
+                                                                : json_get_str(fields, field_of(*id)));
     jw_put_object(w, "attributes");
     for (const struct json *field = fields->first; field; field = field->next) {
         struct str key = field->key;

@@ -253,13 +253,16 @@ static int check_new_settings(const struct json *settings, struct err *err)
 {
     for (const struct json *s = settings ? settings->first : NULL; s; s = s->next) {
         const struct model_row *row = model_member(MODEL_GROUP, ROW_NONE, s->key);
-        char form[MODEL_TEXT_SIZE];
+        int64_t number = 0;
         if (!row || !row->usual)
             return err_set(err, ERR_INVALID, "settings: a new group has no \"%.*s\"", (int)s->key.len,
                            s->key.p);
         if (s->type != model_json_type(row) ||
-            (s->type == JSON_NUMBER && model_check_exact(row, s->text, NULL) != 0))
-            return err_set(err, ERR_INVALID, "%s: %s is wanted", row->name, model_form(row, false, form));
+            (s->type == JSON_NUMBER && (!str_to_i64(s->text, &number) || number < 0 || number > row->max)))
+            return row->type == MODEL_SWITCH
+                       ? err_set(err, ERR_INVALID, "%s: true or false is wanted", row->name)
+                       : err_set(err, ERR_INVALID, "%s: a whole number from 0 to %lld is wanted", row->name,
+                                 (long long)row->max);
     }
     return 0;
 }

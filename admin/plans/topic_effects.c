@@ -14,7 +14,7 @@
 static bool is_ordered(const char *value)
 {
     struct json_doc *doc = value_parse(value);
-    bool is_fifo = str_is(json_get_str(json_get(json_root(doc), "attributes"), "message.type"), "FIFO");
+    bool is_fifo = str_is(model_value(ROW_MESSAGE_TYPE, json_root(doc)), "FIFO");
     json_free(doc);
     return is_fifo || value_member(value, "order");
 }

@@ -216,7 +216,7 @@ static const struct rule *read_rule(const struct view_field *field, struct rule 
 static void describe_rule(const struct view_field *field, struct bld *out)
 {
     struct rule rule;
-    read_rule(field, &rule);
+    ENSURE(read_rule(field, &rule));
     bld_str(out, str_of(decision_name(rule.allows)));
     for (const char *gap = " "; rule.actions != 0; gap = ",")
         bld_fmt(out, "%s%s", gap, actions_next(&rule.actions));

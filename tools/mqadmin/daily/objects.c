@@ -1,6 +1,8 @@
 /* objects.c - runs and reports the plans for one topic or group. The name's option is called as the plan's argument. */
 #include "tools/mqadmin/daily/objects.h"
 
+#include <sys/param.h>
+
 #include "admin/plans/groups.h"
 #include "admin/plans/named.h"
 #include "admin/plans/topics.h"
@@ -83,6 +85,12 @@ int objects_add_settings(const struct admin *a, enum model_kind kind, char **set
         const struct admin_option *o = admin_find_option(a->verb, str_of(text));
         if (!o || !admin_has(a, o->letter))
             continue;
+        /* Like all options, these are stricter than a file: they take no "yes", no product and no negative count. */
+        if (row->type == MODEL_SWITCH && admin_bool(a, o->letter, false, &(bool){false}, err) != 0)
+            return ERR_INVALID;
+        if (row->type == MODEL_NUMBER && !row->plain_words &&
+            admin_number(a, o->letter, 0, MAX(row->min, 0), row->max, &(int64_t){0}, err) != 0)
+            return ERR_INVALID;
         struct str given = str_of(o->kind == OPT_FLAG ? "true" : admin_value(a, o->letter));
         if (model_check_plain(row, given, text, NULL) != 0)
             return err_set(err, ERR_INVALID, "--%s %s: %s is wanted", o->name, given.p,
