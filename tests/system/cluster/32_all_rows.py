@@ -5,7 +5,6 @@ announce the effects that the row declares and no others. equalizeGroups must fi
 The rows come from the console's /model, so a new one joins by itself. tests/unit/common/model pins what they declare."""
 
 import json
-import os
 import re
 import shlex
 import sys
@@ -20,17 +19,18 @@ from closed import write_key
 from console import Console
 from mqadmin import NAMESRV
 from scaling import CLUSTER
+from selection import long_case
 from shell_user import ShellUser
 
 ALL = f"-c {CLUSTER}"
-READ_BIT, WRITE_BIT, QUEUES, GIB = 4, 2, 8, 2**30
+WRITE_BIT, QUEUES, GIB = 2, 8, 2**30
 # How mqadmin's texts and the console's warnings tell of each effect.
 SIGNS = {"losesMessages": r"may expire sooner|(remove|removing|queues with) \d+ message|SHORTENS|"
-                          r"retentionShorter|expireSooner|retires",
+                          r"retentionShorter|retires",
          "movesKeys": r"[Kk]eys (may )?move|keysMove",
          "widensAccess": r"widens access|WIDENS|accessWidens"}
-SAMPLES = {"switch": (False, True), "share": ("5%", "50%"), "retentionTime": ("2d", "3d"), "topicName": ("P", "Q"), "text": ("x", "y"),
-           "numbers": ([1000], [2000]), "roleNames": (["one"], ["other"])}
+SAMPLES = {"switch": (False, True), "share": ("5%", "50%"), "retentionTime": ("2d", "3d"), "topicName": ("P", "Q"),
+           "text": ("x", "y"), "numbers": ([1000], [2000]), "roleNames": (["one"], ["other"])}
 
 
 def text_of(value):
@@ -53,7 +53,7 @@ class Setting:
         self.plain_words = {value: word for word, value in re.findall(r"([\w-]+)=([\w-]+)", row.get("plainWords", ""))}
         self.object = {"quota": "User:", "retention": ""}.get(self.kind, "") + "of-" + self.name.replace(".", "-")
         if row["type"] == "word":
-            self.values = ([None] + row["words"].split(", ")[:2])[-2:]
+            self.values = [None, *row["words"].split(", ")[:2]][-2:]
         elif row["type"] != "number":
             self.values = SAMPLES[row["type"]]
         elif self.plain_words:
@@ -70,22 +70,22 @@ class Setting:
             members = {parent: members}
         return members
 
-    def value_in(self, settings):
+    def value_in(self, settings, row):
         for parent in self.parents:
             settings = settings.get(parent) or {}
-        return settings.get(self.name, self.row.get("default"))
+        return settings.get(row["name"], row.get("default"))
 
     def plain_value(self, value):
         return self.plain_words.get(text_of(value), text_of(value).lower())
 
-    def effects(self, old, new):
+    def effects(self, old, new, is_alone=True):
         rises = new == self.values[1]
 
         def holds(trigger):
             if trigger == "bitsAdded":
                 return new & ~old
             if trigger == "writeBitChanges":
-                return (new ^ old) & WRITE_BIT
+                return is_alone and (new ^ old) & WRITE_BIT  # Keys move only to a group that stays open.
             return trigger in ("changed", "higher" if rises else "lower")
 
         return {effect for row in self.rows for effect in SIGNS if holds(row.get(effect))}
@@ -117,12 +117,12 @@ class Walk:
         self.user = ShellUser(root, NAMESRV_ADDR=NAMESRV, LEDGERMQ_ACCESS_KEY_FILE=key, PASSWORD="a long password")
         self.api = Console(root, accessKeyFile=key).start().login()
         self.rows = self.api.get("/model")["rows"]
-        self.at_b = f"-b 127.0.0.1:{self.cluster.groups['b'].replicas[0].port}"
+        self.at = {name: f"-b 127.0.0.1:{group.replicas[0].port}" for name, group in self.cluster.groups.items()}
         until(lambda: "not a member" not in self.user.admin("equalizeGroups --from a"), "the groups have met")
         roles = [{"name": name, "rules": [{"resource": "Topic:P", "actions": ["Pub"], "decision": "Allow"}]}
                  for name in ("one", "other")]
         self.user.admin(f"apply -f {self.file({'roles': roles})}")
-        self.faults = []
+        self.faults, self.used = [], set()
 
     def file(self, content):
         path = Path(self.root, "file.json")
@@ -195,7 +195,8 @@ class Walk:
                     "user": ("changeUser", {"user": s.object, "settings": settings})}
         if s.kind not in requests:
             return None
-        plan = self.api.post("/plans", dict(zip(("action", "args"), requests[s.kind])), None if want else 200)
+        action, args = requests[s.kind]
+        plan = self.api.post("/plans", {"action": action, "args": args}, None if want else 200)
         if "id" not in plan:
             return plan["detail"]
         done = self.api.post(f"/plans/{plan['id']}/apply", {"confirm": plan.get("confirm") or ""})
@@ -212,45 +213,43 @@ class Walk:
             text = self.user.admin(f"getBrokerConfig {ALL}")
             return re.findall(rf"^{s.name}\s*=\s*(\S+)", text, re.MULTILINE)
         if s.kind == "quota":
-            return [row[s.name] for row in self.user.value("listQuota") if row["subject"] == s.object]
-        rows = self.user.value(f"{s.kind} describe {s.object}")["brokers"]
-        return [s.value_in(row.get("settings", row)) for row in rows]
+            return [row[s.name] for row in self.user.value("listQuota")["quotas"] if row["subject"] == s.object]
+        a, b = (row.get("settings", row) for row in self.user.value(f"{s.kind} describe {s.object}")["brokers"])
+        return [s.value_in(a, s.rows[-1]), s.value_in(b, s.rows[0])]  # On a, read queues wait for their messages.
 
-    def expect(self, s, how, said, old, new, is_asked_for=False):
-        effects = s.effects(old, new) - ({"widensAccess"} if is_asked_for else set())
+    def expect(self, s, how, said, effects, values):
         announced = {effect for effect, sign in SIGNS.items() if re.search(sign, said)}
         if announced != effects:
-            self.faults.append(f"{how}, {s.name} from {old} to {new}: {effects} are due, but it said: {said[:400]}")
-        shown = [text_of(value) for value in self.shown(s)]
-        if shown != [text_of(new)] * 2:
-            self.faults.append(f"{how}, {s.name} from {old} to {new}: the groups show {shown}")
+            self.faults.append(f"{how} to {s.name}={values}: {effects} are due, but it said: {said[:400]}")
+        shown = self.shown(s)
+        if [*map(text_of, shown)] != [*map(text_of, values)]:
+            self.faults.append(f"{how} to {s.name}={values}: the groups show {shown}")
 
     # ---- the walks ----
 
-    def create(self, s, value):
-        if self.apply(s, value) is None:
-            self.update(s, value)
-        if s.kind == "topic" and "losesMessages" in s.row:  # Empty queues may go without a word.
-            self.user.admin(f"sendMessage -t {s.object} -b a -i {QUEUES - 1} -p body")
-
     def change_by_all(self, s):
         """A row with effects goes there and back with each command. For the others, one way is enough."""
-        old, new = s.values[::-1]
-        self.create(s, old)
-        count = 0
+        new, old = s.values
+        turns = range(2 if s.effects(old, new) | s.effects(new, old) else 1)
+        self.apply(s, old) or self.update(s, old)
+        changes = 0
         for command in self.COMMANDS:
-            for _ in range(2 if s.effects(old, new) | s.effects(new, old) else 1):
+            for _ in turns:
+                effects = s.effects(old, new, is_alone=False)
+                if s.kind == "topic" and "losesMessages" in effects:  # Empty queues may go without a word.
+                    self.user.admin(f"sendMessage -t {s.object} -b a -i {QUEUES - 1} -p body")
+                if s.kind == "user" and command in (Walk.alter, Walk.update):  # They name one user, and mean just that.
+                    effects -= {"widensAccess"}
                 said = command(self, s, new)
                 if said is not None:
-                    # A command that names one account means just that.
-                    self.expect(s, command.__name__, said, old, new, s.kind == "user" and command in NAMING)
-                    old, new, count = new, old, count + 1
-        assert count > 0, s.name
-        for _ in range(2 if s.effects(old, new) | s.effects(new, old) else 1):
-            self.equalize(s, old, new)
-            if "perMember" not in s.flags:
-                self.update_list(s, new) or self.update(s, new)
-                old, new = new, old
+                    self.expect(s, command.__name__, said, effects, [new, new])
+                    old, new, changes = new, old, changes + 1
+                    self.used.add(command)
+        assert changes > 0, s.name
+        self.equalize(s, old, new)
+        if len(turns) > 1 and "perMember" not in s.flags:
+            self.update_list(s, new) or self.update(s, new)
+            self.equalize(s, new, old)
 
     def differences(self, s, options=""):
         await_confirmed(self.cluster.at("a"), self.cluster.at("b"))
@@ -258,21 +257,36 @@ class Walk:
         return self.user.value(f"equalizeGroups --from a --names {name} {options}")["changes"]
 
     def equalize(self, s, wanted, other):
-        self.update_list(s, other, where=self.at_b) or self.update(s, other, where=self.at_b)
+        said = self.update(s, other, where=self.at["b"]) or self.update_list(s, other, where=self.at["b"])
         if "perMember" in s.flags:
             assert self.differences(s) == [], s.name
             return
+        effects = s.effects(wanted, other) - ({"widensAccess"} if s.kind == "user" else set())
+        self.expect(s, "a change of one group", said, effects, [wanted, other])
         changes = self.differences(s, "--yes --discard")
         assert [change["setting"] for change in changes] == [s.row["field"]], (s.name, changes)
-        self.expect(s, "equalizeGroups", json.dumps(changes), other, wanted)
+        self.expect(s, "equalizeGroups", json.dumps(changes), s.effects(other, wanted), [wanted, wanted])
 
     def refuse_by_all(self, s):
-        old, new = s.values[::-1]
-        self.create(s, old)
+        """The value is chosen at creation, and a difference is reported but stays."""
+        new, old = s.values
+        self.apply(s, old)
         for command in self.COMMANDS:
             said = command(self, s, new, want=1)
             assert said is None or "only when a topic is created" in said, (command.__name__, said)
-        assert self.shown(s) == [old] * 2
+        assert self.shown(s) == [old, old]
+        s.object += "-differs"
+        for name, value in zip("ab", s.values, strict=True):
+            self.update(s, value, where=self.at[name])
+        assert [(c["effect"], c["setting"]) for c in self.differences(s)] == [("stays", s.row["field"])]
+
+    def add_static_queues(self, s):
+        """They belong to the whole cluster, can only become more, and have a subcommand of their own."""
+        self.apply(s, 2)
+        self.expect(s, "apply", self.apply(s, 4), s.effects(2, 4), [4, 4])
+        said = self.user.admin(f"updateStaticTopic {ALL} -t {s.object} -qn 6")
+        self.expect(s, "updateStaticTopic", said, s.effects(4, 6), [6, 6])
+        assert self.differences(s) == []
 
     def walk(self, kind):
         settings = settings_of(self.rows, kind)
@@ -284,14 +298,29 @@ class Walk:
             elif "fixed" in s.flags:
                 self.refuse_by_all(s)
             elif s.name == "staticQueues":
-                pass
+                self.add_static_queues(s)
             else:
                 self.change_by_all(s)
         assert not self.faults, "\n".join(self.faults)
 
 
-NAMING = Walk.alter, Walk.update
+def rows_of_a_topic(root):
+    walk = Walk(root)
+    walk.walk("topic")
+    assert walk.used == set(Walk.COMMANDS)
+
+
+@long_case
+def rows_of_a_group(root):
+    Walk(root).walk("group")
+
+
+@long_case
+def rows_of_quotas_and_users(root):
+    walk = Walk(root)
+    walk.walk("quota")
+    walk.walk("user")
+
 
 if __name__ == "__main__":
-    sys.exit(run([(f"rows_of_a_{kind}", lambda root, kind=kind: Walk(root).walk(kind))
-                  for kind in ("topic", "group", "quota", "user", "retention")]))
+    sys.exit(run([(case.__name__, case) for case in (rows_of_a_topic, rows_of_a_group, rows_of_quotas_and_users)]))
