@@ -185,7 +185,7 @@ const char *model_form(const struct model_row *row, bool is_plain, char text[MOD
                  row->max, row->unit ? " " : "", row->unit ? row->unit : "");
     else
         snprintf(text, MODEL_TEXT_SIZE, "%s%s%s", forms[row->type], row->words ? row->words : "",
-                 is_plain && row->plain_words ? " or default" : "");
+                 is_plain && row->plain_words ? ", or default" : "");
     return text;
 }
 

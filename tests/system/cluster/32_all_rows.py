@@ -232,6 +232,9 @@ class Walk:
         new, old = s.values
         turns = range(2 if s.effects(old, new) | s.effects(new, old) else 1)
         self.apply(s, old) or self.update(s, old)
+        if s.plain:
+            said = self.apply_entry(s, s.settings(new) | {s.plain: s.plain_value(new)}, want=1)
+            assert f"{s.plain} sets {s.name} a second time" in said, said
         changes = 0
         for command in self.COMMANDS:
             for _ in turns:
