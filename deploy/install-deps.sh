@@ -174,9 +174,9 @@ fi
 missing=
 for group; do
     case $group in
-    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | balancer | deb | dist | musl | engine | junit | kubernetes | bare | abi | proxies | sites | mutate | docs) ;;
+    build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | deb | dist | musl | engine | junit | kubernetes | bare | abi | proxies | sites | mutate | docs) ;;
     *)
-        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image balancer deb dist musl engine junit kubernetes bare abi proxies sites mutate docs" >&2
+        echo "install-deps: unknown group \"$group\"; there are: build check chaos lint promtool console demo clients sdks peers image deb dist musl engine junit kubernetes bare abi proxies sites mutate docs" >&2
         exit 2
         ;;
     esac
