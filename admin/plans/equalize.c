@@ -121,7 +121,8 @@ static void add_topic_step(struct equalization *e, struct equalize_change *c, co
     else if (effects & EFFECT_MOVES_KEYS)
         c->remark = "keys may move to other queues";
     else if (effects & EFFECT_DISCARDS)
-        c->remark = "the lite topics that expire are not counted";
+        c->remark = row->id == ROW_LITE_EXPIRATION ? "the lite topics that expire are not counted"
+                                                   : "the messages that expire are not counted";
 }
 
 /* ---- the plan ---- */

@@ -12,8 +12,7 @@
 #include "common/json/json_put.h"
 #include "common/text/nearest.h"
 
-#define GROUP_NAME_BYTES 120u
-#define GROUPS_AT_ONCE   1000u /* Limits the groups in one request. */
+#define GROUPS_AT_ONCE 1000u /* Limits the groups in one request. */
 
 /* Returns the settings of a group that its first consumer creates. The caller frees them. */
 static struct json_doc *default_settings(void)
@@ -205,7 +204,7 @@ const struct step_kind group_kind = {.name = "group",
 
 int groups_change(struct step *s, const struct json *settings, struct err *err)
 {
-    int rc = named_check_new(s, GROUP_NAME_BYTES, err);
+    int rc = named_check_new(s, MODEL_GROUP, err);
     rc = rc != 0 ? rc : named_merge(s, settings, err);
     /* Brokers take the name from the settings, which must not name another group than the plan shows. */
     struct json name = {.type = JSON_STRING, .key = STR("groupName"), .text = str_of(s->group)};

@@ -1,8 +1,6 @@
 /* named.c - see named.h. */
 #include "admin/plans/named.h"
 
-#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789%|_-"
-
 static bool is_of_topics(const struct step_kind *kind)
 {
     return strcmp(kind->name, "topic") == 0;
@@ -88,14 +86,12 @@ int named_create(struct plan *p, int (*change)(struct step *, const struct json 
     return rc;
 }
 
-int named_check_new(const struct step *s, uint32_t max_bytes, struct err *err)
+int named_check_new(const struct step *s, enum model_kind kind, struct err *err)
 {
-    const char *name = named_name(s);
-    size_t len = strspn(name, NAME_CHARACTERS);
-    if (s->before || (len > 0 && len <= max_bytes && name[len] == '\0'))
+    if (s->before || model_is_name(kind, str_of(named_name(s))))
         return 0;
     return err_set(err, ERR_INVALID, "a %s's name has 1 to %u of a-z A-Z 0-9 %% | _ -", s->kind->name,
-                   max_bytes);
+                   model_name_max(kind));
 }
 
 int named_merge(struct step *s, const struct json *settings, struct err *err)

@@ -16,7 +16,7 @@ int named_add_existing(struct plan *p, const struct step_kind *kind, struct err 
 int named_create(struct plan *p, int (*change)(struct step *, const struct json *, struct err *),
                  const struct json *settings, struct err *err) MUSTCHECK;
 /* ERR_INVALID: the step would make something whose name no broker takes. */
-int named_check_new(const struct step *s, uint32_t max_bytes, struct err *err) MUSTCHECK;
+int named_check_new(const struct step *s, enum model_kind kind, struct err *err) MUSTCHECK;
 /* Set `after` to `before` with the members of `settings`, which may be NULL. */
 int named_merge(struct step *s, const struct json *settings, struct err *err) MUSTCHECK;
 

@@ -15,8 +15,7 @@
 #include "common/json/json_put.h"
 #include "common/protocol/queue_places.h"
 
-#define TOPIC_NAME_BYTES 127u
-#define TOPICS_AT_ONCE   1000u /* Limits the topics in one request. */
+#define TOPICS_AT_ONCE 1000u /* Limits the topics in one request. */
 
 /* ---- values ---- */
 
@@ -111,7 +110,7 @@ static void spell_retention(struct step *s)
 
 int topics_change(struct step *s, const struct json *settings, struct err *err)
 {
-    int rc = named_check_new(s, TOPIC_NAME_BYTES, err);
+    int rc = named_check_new(s, MODEL_TOPIC, err);
     for (const struct json *m = settings ? settings->first : NULL; m && rc == 0; m = m->next)
         rc = check_setting(m, err);
     int64_t static_queues = topics_static_queues(s->before);

@@ -167,7 +167,7 @@ static int check_creation(struct plan *p, const struct survey *s, struct err *er
     if (before > 0 && s->order.queue_count > before)
         plan_warn(p, "keysMove");
     return named_check_new(&(struct step){.kind = &topic_kind, .topic = memcpy(name, s->topic, sizeof name)},
-                           STATIC_NAME_MAX, err);
+                           MODEL_TOPIC, err);
 }
 
 int preview_update_static_topic(struct plan *p, struct err *err)

@@ -64,6 +64,11 @@ struct str model_from_field(const struct model_row *row, struct str word)
     return translate(row->field_words, word, true);
 }
 
+uint32_t model_name_max(enum model_kind kind)
+{
+    return kind == MODEL_TOPIC ? TOPIC_BYTES : GROUP_BYTES;
+}
+
 bool model_is_name(enum model_kind kind, struct str name)
 {
     if (kind == MODEL_QUOTA) {
@@ -77,7 +82,7 @@ bool model_is_name(enum model_kind kind, struct str name)
     for (size_t i = 0; i < name.len; i++)
         if (!isalnum((uint8_t)name.p[i]) && (!name.p[i] || !strchr("_-%|", name.p[i])))
             return false;
-    return name.len > 0 && name.len <= (kind == MODEL_TOPIC ? TOPIC_BYTES : GROUP_BYTES);
+    return name.len > 0 && name.len <= model_name_max(kind);
 }
 
 /* Writes "a, b or c" for "a, b, c", and for "a=1, b=2, c=3". */

@@ -101,14 +101,6 @@ unsigned model_row_effects(const struct model_row *row, const struct json *befor
     return has_all(had, gets) && has_all(gets, had) ? 0 : model_effects(row, STR(""), STR("others"));
 }
 
-unsigned model_object_effects(enum model_kind kind, const struct json *before, const struct json *after)
-{
-    unsigned effects = 0;
-    for (const struct model_row *row = model_rows(kind); row; row = model_next(row))
-        effects |= model_row_effects(row, before, after);
-    return effects;
-}
-
 /* ---- access rules ---- */
 
 static bool has_same_sources(const struct rule *a, const struct rule *b)

@@ -184,6 +184,8 @@ struct str model_to_plain(const struct model_row *row, struct str value);
 struct str model_from_field(const struct model_row *row, struct str word);
 /* Returns the place of a word in "a, b", in any case, or -1. Sets *spelt if that is not NULL. */
 int model_word_index(const char *words, struct str text, struct str *spelt);
+/* Returns the most bytes that the name of a topic or a consumer group may have. */
+uint32_t model_name_max(enum model_kind kind);
 /* Returns true if brokers take this name for an object of the kind. */
 bool model_is_name(enum model_kind kind, struct str name);
 
@@ -194,8 +196,6 @@ unsigned model_effects(const struct model_row *row, struct str before, struct st
 /* The same for one row between two states of a whole object. It also knows how rows bear on each other: a compacted
  * topic without a reserve.time is kept for ever. */
 unsigned model_row_effects(const struct model_row *row, const struct json *before, const struct json *after);
-/* Returns the effects of all rows together. The creation or deletion of an object is for the caller to judge. */
-unsigned model_object_effects(enum model_kind kind, const struct json *before, const struct json *after);
 
 struct rule; /* common/auth/rules.h */
 /* Returns what replacing an access rule with another for the same resource can do. NULL is no rule. */

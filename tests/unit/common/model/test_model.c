@@ -101,7 +101,9 @@ static unsigned effects_between(enum model_kind kind, const char *before, const 
     struct json_doc *had, *gets;
     ck_assert(json_parse(str_of(before), 100, &had, NULL) == 0);
     ck_assert(json_parse(str_of(after), 100, &gets, NULL) == 0);
-    unsigned effects = model_object_effects(kind, json_root(had), json_root(gets));
+    unsigned effects = 0;
+    for (const struct model_row *row = model_rows(kind); row; row = model_next(row))
+        effects |= model_row_effects(row, json_root(had), json_root(gets));
     json_free(had);
     json_free(gets);
     return effects;
