@@ -13,18 +13,24 @@ ENTRY = re.compile(r"^    '([\w.-]+)':(.*\n(?:        .*\n)*)", re.M)
 KEY = r"'([a-z]\w*\.[\w.]+)'"
 web = pathlib.Path(WEB)
 en, zh = (ENTRY.findall((web / f"words/{language}.js").read_text()) for language in ("en", "zh"))
+# The doctor's English sentences come with its findings.
+table = re.sub(r'"\s+"', "", (web / "../../admin/doctor/checks.def").read_text())  # C joins adjacent literals.
+checks = re.findall(r'^CHECK\(\w+, "(\w+)",\s+"(.*)",\s+"(.*)"\)', table, re.M)
+sentences = [pair for check, seen, fix in checks for pair in ((f"seen.{check}", seen), (f"fix.{check}", fix))]
 scripts = "".join(path.read_text() for path in web.rglob("*.js") if path.parent.name != "words")
 
 
 def same_keys(_):
-    for entries in en, zh:
+    for entries in en + sentences, zh:
         twice = [key for key, n in collections.Counter(key for key, _ in entries).items() if n > 1]
         assert entries and not twice, twice
-    assert dict(en).keys() == dict(zh).keys(), dict(en).keys() ^ dict(zh).keys()
+    different = dict(en + sentences).keys() ^ dict(zh).keys()
+    assert not different, different
 
 
 def same_values_are_filled_in(_):
-    ours, theirs = ({(key, name) for key, text in words for name in re.findall(r"\{(\w+)\}", text)} for words in (en, zh))
+    ours, theirs = ({(key, name) for key, text in words for name in re.findall(r"\{(\w+)\}", text)}
+                    for words in (en + sentences, zh))
     assert ours == theirs, ours ^ theirs
 
 
@@ -46,15 +52,10 @@ def none_is_missing(_):
     assert wanted <= dict(en).keys(), wanted - dict(en).keys()
 
 
-def the_doctor_has_the_sentences_of_mqadmin(_):
-    table = re.sub(r'"\s+"', "", (web / "../../admin/doctor/doctor_report.c").read_text())  # C joins adjacent literals.
-    checks = re.findall(r'\[CHECK_\w+\] = \{"(\w+)",\s+"(.*)",\s+"(.*)"\}', table)
+def the_manual_lists_the_checks_of_the_doctor(_):
     manual = (web / "../../docs/reference/limits.md").read_text().partition("### The checks of doctor")[2].partition("\n#")[0]
     listed = [name for row in manual.splitlines() if row.startswith("|") for name in re.findall(r"`(\w+)`", row)]
     assert checks and sorted(check for check, _, _ in checks) == sorted(listed)
-    words = {key: text.strip()[1:-2].replace("\N{RIGHT SINGLE QUOTATION MARK}", "'") for key, text in en}
-    for check, seen, fix in checks:
-        assert (words[f"seen.{check}"], words[f"fix.{check}"]) == (seen, fix), check
 
 
 def text_never_becomes_markup(_):
@@ -62,5 +63,5 @@ def text_never_becomes_markup(_):
 
 
 TESTS = same_keys, same_values_are_filled_in, all_are_used, none_is_missing, text_never_becomes_markup
-TESTS += (the_doctor_has_the_sentences_of_mqadmin,)
+TESTS += (the_manual_lists_the_checks_of_the_doctor,)
 sys.exit(brokers.run([(test.__name__, test) for test in TESTS]))

@@ -3,7 +3,7 @@
 import {badge, button, card, empty, heading, name, ready, tag} from '../parts/kit.js';
 import {once} from '../parts/screen.js';
 import {h} from '../parts/view.js';
-import {t} from '../parts/words.js';
+import {t, translated} from '../parts/words.js';
 
 /**
  * @typedef {object} Finding
@@ -12,6 +12,8 @@ import {t} from '../parts/words.js';
  * @property {?string} broker
  * @property {?string} replica
  * @property {?string} address
+ * @property {string} seen
+ * @property {string} fix
  * @property {Record<string, string>} values
  */
 
@@ -19,12 +21,12 @@ const TONES = {critical: 'bad', warning: 'warn', note: 'info'};
 const PLAIN_CARD = {title: null, beside: null, actions: null, flush: false};
 
 /** @param {Finding} finding */
-function findingCard({check, severity, broker, replica, address, values}) {
+function findingCard({check, severity, broker, replica, address, seen, fix, values}) {
     const place = [broker, replica, address].filter(Boolean).join(' · ');
     return card({...PLAIN_CARD, key: `${check} ${place} ${Object.values(values).join(' ')}`},
         h('.row', badge(TONES[severity], t(`severity.${severity}`)), tag(check), place && name(place)),
-        h('p.seen', t(`seen.${check}`, values)),
-        h('p.fix.muted', t(`fix.${check}`, values)));
+        h('p.seen', translated(`seen.${check}`, values) ?? seen),
+        h('p.fix.muted', translated(`fix.${check}`, values) ?? fix));
 }
 
 /** @param {{findings: Finding[]}} report */

@@ -1,4 +1,4 @@
-// The words of the console in Chinese. Both word files have the same keys, in the same order.
+// The words of the console in Chinese. It has the keys of en.js, and the sentences of admin/doctor/checks.def.
 
 export default {
     // ---- shell and parts ----
