@@ -86,7 +86,7 @@ FUZZ_LDFLAGS := -fsanitize=fuzzer
 else
 FUZZ_MAIN := $(B)/obj/tests/fuzz/replay.o
 endif
-objects_fuzz_definitions := $(patsubst %,$(B)/obj/tools/mqadmin/definitions/%.o,canonical compare file schema steps tree yaml_export)
+objects_fuzz_definitions := $(patsubst %,$(B)/obj/tools/mqadmin/definitions/%.o,canonical compare file steps tree yaml_export)
 $(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o $(objects_$(notdir $t)) $(FUZZ_MAIN),\
   $(if $(filter %/fuzz_console,$t),$(call with_below,console),fixtures migrate admin client $(BROKER_ROOMS)),$(FUZZ_LDFLAGS))))
 
