@@ -9,9 +9,8 @@
 
 static char *join(const char *prefix, struct str name)
 {
-    size_t size = strlen(prefix) + name.len + 1;
-    char *text = mem_new(size, 1);
-    snprintf(text, size, "%s%.*s", prefix, (int)name.len, name.p ? name.p : "");
+    char *text = mem_new(strlen(prefix) + name.len + 1, 1);
+    memcpy(stpcpy(text, prefix), name.p ? name.p : "", name.len);
     return text;
 }
 
@@ -24,6 +23,14 @@ void share_names_add(struct share_names *names, const char *prefix, struct str n
     }
     names->at = mem_grow(names->at, names->count, &names->cap, sizeof *names->at);
     names->at[names->count++] = text;
+}
+
+void share_names_copy(struct share_names *to, const struct share_names *from)
+{
+    ENSURE(!to->at);
+    *to = (struct share_names){mem_new(from->count, sizeof *to->at), from->count, from->count};
+    for (uint32_t i = 0; i < from->count; i++)
+        to->at[i] = mem_copy(from->at[i], strlen(from->at[i]));
 }
 
 bool share_names_has(const struct share_names *names, const char *name)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures a cluster of three replicas on this machine; see README.md for what and how.
 #
-#   bench/run.sh [disk|closed|pipelined|half|consume|pop|lite|failover|restarts|sdk-failover|simple-consumer|consumers|busy|idle|outstanding|ready|dev|delete|mqadmin|pipes|import|switch|
+#   bench/run.sh [disk|closed|pipelined|half|consume|pop|lite|failover|restarts|sdk-failover|simple-consumer|consumers|busy|idle|outstanding|ready|dev|delete|mqadmin|definitions|pipes|import|switch|
 #                 transactions|halves|timers|search|keyed|lists|console|scrapes|sql|trace|topics|many-topics|batching|durability|backlog|relay|waiting|scaling|spool|order|join|soak|limited|replace|backup|archive|scrubbing|sites|static|catalogue|revocations|grpc|grpc-idle|tls|storm|quotas|before|instructions|timeline ...]     none: all
 #
 # Environment: FULL=1 (100 kills, 1000 of them in consumers, 10 GiB of log), KILLS, CONSUMER_RATE, LOG_GIB, TIMERS, ORDERED, IMPORTED, PIPED,

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "admin/plans/effects.h"
 #include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/model/model.h"
@@ -180,8 +181,17 @@ static int write_setting(struct plan *p, struct step *s, uint32_t count, struct 
     return rc;
 }
 
-const struct step_kind setting_kind = {
-    .name = "setting", .of_subjects = true, .read = read_setting, .write = write_setting};
+static void weigh_setting(struct plan *p, struct step *s)
+{
+    if (effects_of(p, s) & EFFECT_LOSES_MESSAGES)
+        plan_warn(p, "retentionShorter");
+}
+
+const struct step_kind setting_kind = {.name = "setting",
+                                       .of_subjects = true,
+                                       .read = read_setting,
+                                       .write = write_setting,
+                                       .weigh = weigh_setting};
 const struct step_kind permission_kind = {
     .name = "permission", .read = read_setting, .write = write_setting, .weigh = plan_spare_equal};
 

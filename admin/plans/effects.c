@@ -35,6 +35,19 @@ static unsigned judge_rows(enum model_kind kind, const struct step *s)
     return effects;
 }
 
+/* "default" stands for the value in the broker's own file, which may be any. No broker counts what would go. */
+static unsigned judge_setting(const struct step *s)
+{
+    const struct model_row *row = model_find(MODEL_RETENTION, str_of(s->subject));
+    struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
+    struct str wanted = json_str(json_root(after));
+    bool loses =
+        row && (str_is(wanted, "default") || model_effects(row, json_str(json_root(before)), wanted));
+    json_free(before);
+    json_free(after);
+    return loses ? EFFECT_LOSES_MESSAGES | EFFECT_DISCARDS : 0;
+}
+
 /* Nobody can tell a new user from one that was deleted, or a new password from one that was revoked. */
 static unsigned judge_values(const struct step *s)
 {
@@ -46,6 +59,8 @@ static unsigned judge_values(const struct step *s)
         return effects;
     if (is_named(s, "rule"))
         return judge_rule(s);
+    if (is_named(s, "setting"))
+        return judge_setting(s);
     for (enum model_kind kind = 0; kind < MODEL_KINDS && s->after && (s->before || s->is_before_unknown);
          kind++)
         if (kinds[kind] && is_named(s, kinds[kind]))
@@ -125,7 +140,7 @@ int effects_refuse(const struct plan *p, const struct step *s, unsigned effects,
             s->broker);
     if (effects & EFFECT_DISCARDS)
         return err_set(err, ERR_INVALID, "stored messages may %s, and --discard gives them up (%s on %s)",
-                       s->after ? "expire" : "still be wanted", s->topic, s->broker);
+                       s->after ? "expire" : "still be wanted", named_name(s), s->broker);
     if (effects & EFFECT_WIDENS_ACCESS)
         return err_set(err, ERR_INVALID, "access may be widened, and --grant allows that (%s on %s)",
                        named_name(s), s->broker);

@@ -2,6 +2,7 @@
 #include "admin/plans/equalize.h"
 
 #include "admin/catalogue_status.h"
+#include "admin/plans/brokers.h"
 #include "admin/plans/effects.h"
 #include "admin/plans/named.h"
 #include "admin/plans/topic_effects.h"
@@ -20,12 +21,13 @@ static int check_arguments(struct plan *p, struct err *err)
 {
     for (const struct json *node = json_first(p->args, "names"); node; node = node->next) {
         struct str name = json_str(node);
-        bool has_kind = false;
+        bool has_kind = str_is(name, OBJECT_RETENTION);
         for (size_t i = 0; i < KINDS; i++)
             has_kind |= str_starts(name, kinds[i]) && name.len > strlen(kinds[i]);
         if (!has_kind)
             return err_set(err, ERR_INVALID,
-                           "\"%.*s\" must be Topic:, Group:, Quota:, User: or Role: followed by a name",
+                           "\"%.*s\" must be Topic:, Group:, Quota:, User: or Role: followed by a name, "
+                           "or " OBJECT_RETENTION,
                            (int)name.len, name.p);
     }
     return 0;
@@ -125,6 +127,22 @@ static void add_topic_step(struct equalization *e, struct equalize_change *c, co
                                                    : "the messages that expire are not counted";
 }
 
+/* ---- the brokers' retention ---- */
+
+/* Only running members are compared in this, and each is told. */
+static void add_setting_step(struct equalization *e, struct equalize_change *c)
+{
+    char member[ROUTE_NAME_MAX];
+    ENSURE(str_copy(c->member, member, sizeof member));
+    struct step *s = named_add_one(e->plan, &setting_kind, member, c->setting);
+    value_set_text(&s->before, c->before);
+    value_set_text(&s->after, c->after);
+    if (effects_of(e->plan, s) & EFFECT_LOSES_MESSAGES) {
+        c->effect = EQUALIZE_SHORTENS;
+        c->remark = "the messages that expire are not counted";
+    }
+}
+
 /* ---- the plan ---- */
 
 static const struct json *value_on(const struct json *row, const char *member)
@@ -173,8 +191,9 @@ static void plan_setting(struct equalization *e, const struct json *row)
     const struct model_row *known = is_topic ? model_find_field(MODEL_TOPIC, setting) : NULL;
     if (str_is(setting, SETTING_STATIC) || (known && known->flags & MODEL_FIXED))
         obstacle = "it is set when a topic is created";
-    if (str_is(json_get_str(row, "object"), OBJECT_RETENTION))
-        obstacle = "change it with updateBrokerConfig, or in broker.conf";
+    bool is_retention = str_is(json_get_str(row, "object"), OBJECT_RETENTION);
+    if (is_retention && str_is(setting, SETTING_ARCHIVE))
+        obstacle = "set archiveUrl in broker.conf";
     for (uint32_t i = first; i < e->count && !obstacle && known && known->flags & MODEL_NEEDS_ARCHIVE; i++)
         obstacle = retention_obstacle(e, &e->changes[i]);
     for (uint32_t i = first; i < e->count; i++) {
@@ -184,6 +203,8 @@ static void plan_setting(struct equalization *e, const struct json *row)
             c->remark = obstacle;
         } else if (known) {
             add_topic_step(e, c, known);
+        } else if (is_retention) {
+            add_setting_step(e, c);
         }
     }
 }

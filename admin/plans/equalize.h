@@ -1,8 +1,8 @@
 /*
  * equalize.h - gives all members of a cluster the settings of one of them, where they differ.
  *
- * It never creates, resizes or deletes a topic. The changes are made by CATALOGUE_SHARE and not step by step, so that
- * passwords stay among the brokers, and members that are down follow later.
+ * It never creates, resizes or deletes a topic. Except for the brokers' retention, the changes are made by
+ * CATALOGUE_SHARE, so that passwords stay among the brokers, and members that are down follow later.
  */
 #ifndef ADMIN_PLANS_EQUALIZE_H
 #define ADMIN_PLANS_EQUALIZE_H

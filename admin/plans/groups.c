@@ -29,14 +29,17 @@ static struct json_doc *default_settings(void)
     return doc;
 }
 
-/* Only our brokers answer in a nameserver's place. */
+/* Only our brokers have a catalogue, or answer in a nameserver's place, if only that they are not ready. */
 static bool is_ours(struct plan *p, const char *broker, int *rc, struct err *err)
 {
+    *rc = 0;
+    if (members_find(p->context.members, str_of(broker)))
+        return true;
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, GET_BROKER_CLUSTER_INFO, 0, false);
     int answered = plan_ask(p, broker, &q, STR(""), NULL, err);
     *rc = answered == ERR_TIMEOUT || answered == ERR_CLOSED ? answered : 0;
-    return answered == 0;
+    return answered == 0 || answered == ERR_NOT_LEADER;
 }
 
 static int read_one_group(struct plan *p, struct step *s, struct err *err)
@@ -66,13 +69,19 @@ static int read_groups(struct plan *p, struct step *run, uint32_t count, struct 
     if (run->is_absent)
         return fields_read(p->context.site, p->context.members, run, count, err);
     int rc = 0;
-    bool may_ask_each = is_ours(p, run->broker, &rc, err);
-    if (may_ask_each && count < PLAN_LISTED_MIN)
+    bool is_known = p->context.target || members_find(p->context.members, str_of(run->broker));
+    if (is_known && count < PLAN_LISTED_MIN && is_ours(p, run->broker, &rc, err))
         return read_each_group(p, run, count, err);
     struct json_doc *doc = NULL;
     rc = rc != 0 ? rc : plan_ask_list(p, run->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
-    if (rc != 0 && may_ask_each && asker_was_denied(p->context.site.asker))
-        return read_each_group(p, run, count, err);
+    if (rc != 0 && asker_was_denied(p->context.site.asker)) {
+        int failed;
+        struct err ignored;
+        if (is_ours(p, run->broker, &failed, &ignored))
+            return read_each_group(p, run, count, err);
+        /* Callers tell a denial by the last request. */
+        rc = plan_ask_list(p, run->broker, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &doc, err);
+    }
     struct member_index groups = member_index_of(site_first(doc, "subscriptionGroupTable"));
     for (struct step *s = run; s < run + count && rc == 0; s++)
         if (!value_set_node(&s->now, member_index_get(&groups, s->group)))

@@ -11,26 +11,33 @@
 
 /* ---- queues ---- */
 
+static bool has_order(const struct json *settings)
+{
+    return str_is(model_value(ROW_MESSAGE_TYPE, settings), "FIFO") || json_get_i64(settings, "order", 0);
+}
+
 static bool is_ordered(const char *value)
 {
     struct json_doc *doc = value_parse(value);
-    bool is_fifo = str_is(model_value(ROW_MESSAGE_TYPE, json_root(doc)), "FIFO");
+    bool is = has_order(json_root(doc));
     json_free(doc);
-    return is_fifo || value_member(value, "order");
+    return is;
 }
 
 bool topic_effects_resize(const struct plan *p, const struct step *s, struct resize_order *out)
 {
     ENSURE(s->after);
+    struct json_doc *after = value_parse(s->after);
     *out = (struct resize_order){
         .topic = s->topic,
-        .read_queues = value_member(s->after, "readQueueNums"),
-        .write_queues = value_member(s->after, "writeQueueNums"),
+        .read_queues = model_get_i64(json_root(after), ROW_READ_QUEUES),
+        .write_queues = model_get_i64(json_root(after), ROW_WRITE_QUEUES),
         .grace_ms = json_get_i64(p->context.target ? p->args : NULL, "graceMs", RESIZE_GRACE_MS),
         /* If a change has kept the order, so does the way back. */
         .keep_order = json_get_bool(p->args, "keepOrder", false) || plan_undoes_warning(p, "keepsOrder"),
-        .becomes_ordered = is_ordered(s->after) && !is_ordered(s->before),
+        .becomes_ordered = has_order(json_root(after)) && !is_ordered(s->before),
         .discards = json_get_bool(p->args, "discard", false)};
+    json_free(after);
     if (p->resizing != RESIZING_IF_CHANGED)
         return p->resizing == RESIZING_ALWAYS && value_member(s->after, STATIC_KEY) == 0;
     return s->before && (out->read_queues != value_member(s->before, "readQueueNums") ||
@@ -74,7 +81,8 @@ static bool extends_ordered_topic(struct plan *p, const struct step *s)
 {
     if (s->before || s->is_before_unknown || p->is_topic_new)
         return false;
-    if (s->is_implied && is_ordered(s->after) && fields_count_absent_holders(p, s) > 0)
+    if (s->is_implied && members_first_absent(p->context.members) && is_ordered(s->after) &&
+        fields_count_absent_holders(p, s) > 0)
         return true;
     /* A large plan asks only about topics that say that they are ordered, and warns once. */
     if (!plan_may_be_elsewhere(p, s, false) || (p->count >= PLAN_LISTED_MIN && !is_ordered(s->after)) ||

@@ -91,6 +91,8 @@ static int check_setting(const struct json *m, struct err *err)
 /* An earlier release may have stored "7days", which brokers ignore. Left as it is, it must not begin to delete. */
 static void spell_retention(struct step *s)
 {
+    if (!s->after || !strstr(s->after, ATTR_RESERVE_TIME))
+        return;
     struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
     const struct json *attributes = json_get(json_root(after), "attributes");
     struct str given = json_get_str(attributes, ATTR_RESERVE_TIME);
@@ -221,9 +223,11 @@ static bool takes_sends(const char *value)
 
 void topics_follow_order(struct plan *p, const struct step *s)
 {
+    if (!s->before)
+        return;
     int64_t queues = value_member(s->after, "writeQueueNums");
-    bool resizes = s->before && queues != value_member(s->before, "writeQueueNums");
-    bool reopens = s->before && !takes_sends(s->before) && takes_sends(s->after);
+    bool resizes = queues != value_member(s->before, "writeQueueNums");
+    bool reopens = !takes_sends(s->before) && takes_sends(s->after);
     if (!resizes && !reopens)
         return;
     struct site site = p->context.site;
@@ -263,8 +267,8 @@ void topics_announce_share(const struct plan *p, const struct step *s, struct re
 
 static bool closes_ordered_topic(const struct step *s)
 {
-    return s->after && !takes_sends(s->after) && (!s->before || takes_sends(s->before)) &&
-           (value_member(s->after, "order") || strstr(s->after, "\"FIFO\""));
+    bool is_ordered = s->after && (strstr(s->after, "\"order\":true") || strstr(s->after, "\"FIFO\""));
+    return is_ordered && !takes_sends(s->after) && (!s->before || takes_sends(s->before));
 }
 
 /* Counts the steps that close the topic of `s`, on one group or, with NULL, on any. */

@@ -131,6 +131,8 @@ int64_t value_number(const char *value)
 
 int64_t value_member(const char *value, const char *key)
 {
+    if (!value || !strstr(value, key)) /* Large plans mostly ask for what is not there. */
+        return 0;
     struct json_doc *doc = value_parse(value);
     int64_t number = json_get_i64(json_root(doc), key, 0);
     json_free(doc);

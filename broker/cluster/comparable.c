@@ -111,9 +111,8 @@ static void read_group(struct comparable *out, struct str definition)
             put_node(out, m->key, m);
     }
     json_free(doc);
-    /* Brokers and mqadmin have opposite defaults for broadcasting. */
-    out->is_wanted_everywhere =
-        out->settings.count > (view_get(&out->settings, model_name(ROW_BROADCAST)).p ? 1u : 0u);
+    /* A member that lacks the group gives it the defaults when a consumer comes. */
+    out->is_wanted_everywhere = out->settings.count > 0;
 }
 
 /* ---- quotas and accounts ---- */

@@ -5,6 +5,7 @@
 
 #include "broker/cluster/differences.h"
 #include "broker/cluster/membership.h"
+#include "broker/config/settings.h"
 #include "common/base/mem.h"
 #include "common/protocol/catalogue_status.h"
 #include "common/runtime/metrics.h"
@@ -64,13 +65,16 @@ static void scan_slice(void *arg)
 
 static void scan_if_changed(struct difference_counter *counter)
 {
-    if (counter->is_scanning || counter->digest == membership_digest(counter->f))
+    bool needs_groups = !counter->f->settings->auto_create_group;
+    if (counter->is_scanning ||
+        (counter->digest == membership_digest(counter->f) && counter->scan.needs_groups == needs_groups))
         return;
     counter->digest = membership_digest(counter->f);
     counter->is_scanning = true;
     memset(&counter->next, 0, sizeof counter->next);
     counter->scan = (struct difference_scan){.shard_count = membership_shards(counter->f),
                                              .clean_digests = counter->clean_digests,
+                                             .needs_groups = needs_groups,
                                              .visit = count_difference,
                                              .arg = &counter->next};
     scan_slice(counter);

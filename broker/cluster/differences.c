@@ -36,11 +36,12 @@ static void report(struct comparison *c, struct str setting)
 
 static void compare_existence(struct comparison *c)
 {
+    bool needs_any = c->scan->needs_groups && object_kind_of(c->difference.object) == KIND_GROUP;
     bool is_wanted = false, is_missing = false;
     for (uint32_t i = 0; i < c->count; i++) {
         const struct comparable *m = &c->members[i];
         c->difference.values[i] = value_of(!m->may_be_missing, m->exists ? "true" : "false");
-        is_wanted |= m->is_wanted_everywhere;
+        is_wanted |= m->is_wanted_everywhere || (m->exists && needs_any);
         is_missing |= !m->exists && !m->may_be_missing;
     }
     if (is_wanted && is_missing)
@@ -110,7 +111,7 @@ static bool compare_shard(struct comparison *c, struct difference_scan *scan)
 {
     const struct shard *shards = c->difference.catalogue->shards;
     uint32_t id = scan->shard, position = 0;
-    uint64_t digest = shards[id].digest + shards[MEMBER_SHARD].digest, found = c->found;
+    uint64_t digest = shards[id].digest + shards[MEMBER_SHARD].digest + scan->needs_groups, found = c->found;
     bool may_remember = scan->clean_digests && scan->position == 0;
     if (id == MEMBER_SHARD || (may_remember && scan->clean_digests[id] == digest))
         return true;

@@ -21,6 +21,7 @@ struct difference_scan {
     uint32_t shard, position;
     /* It may be NULL. Otherwise later scans skip the shards that had no difference and are unchanged. */
     uint64_t *clean_digests;
+    bool needs_groups; /* Brokers create no consumer group by themselves, so every member needs each. */
     void (*visit)(void *arg, const struct difference *difference);
     void *arg;
 };

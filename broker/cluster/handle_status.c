@@ -123,8 +123,10 @@ void cluster_handle_differences(struct request *req)
     const struct front *f = req->user;
     struct bld body = bld_of(RESPONSE_BYTES_MAX);
     struct page page = {.req = req, .w = jw_of(&body)};
-    struct difference_scan scan = {
-        .shard_count = membership_shards(f), .visit = add_difference, .arg = &page};
+    struct difference_scan scan = {.shard_count = membership_shards(f),
+                                   .needs_groups = !f->settings->auto_create_group,
+                                   .visit = add_difference,
+                                   .arg = &page};
     struct str text = remoting_str(req->cmd, "cursor");
     int64_t cursor = 0;
     if (text.len > 0 && (!str_to_i64(text, &cursor) || cursor < 0 || cursor >> 32 >= CATALOGUE_SHARDS)) {

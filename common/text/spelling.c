@@ -97,8 +97,10 @@ bool spelling_number(struct str text, const char *unit, int64_t *out)
 {
     if (text.len > 1 && text.p[0] == '+' && isdigit((unsigned char)text.p[1]))
         str_cut(&text, '+');
+    if (text.len == 0 || read_product(text, out))
+        return text.len > 0;
     const struct unit *wanted = find_unit(str_of(unit), NULL);
-    return text.len > 0 && (read_product(text, out) || (wanted && read_quantity(text, wanted, out)));
+    return wanted && read_quantity(text, wanted, out);
 }
 
 bool spelling_duration(struct str text, const char *unit, int64_t *out)

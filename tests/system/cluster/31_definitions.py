@@ -3,11 +3,13 @@
 
 import json
 import os
+import pty
 import socketserver
 import subprocess
 import sys
 import threading
-from contextlib import closing, contextmanager, suppress
+from collections import Counter
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -20,7 +22,7 @@ from scaling import CLUSTER, STILL_WAITS, commit, ordinary, output, owners
 from selection import long_case
 from static_topics import Cluster, piece
 
-DRIFT, BUSY, GROUP_CONFIG, ALL_OFFSETS = 3, 2, 352, 43
+DRIFT, BUSY, GROUP_CONFIG, ALL_OFFSETS, FORGET_ROUTE = 3, 2, 352, 43, 216
 ALL = "-c", CLUSTER
 BOB = "bob", "bob's secret"
 EVERYTHING = Path(TOP, "tests/fuzz/corpus/fuzz_definitions/everything").read_text()
@@ -375,6 +377,159 @@ def many_topics_go_in_lists(root):
     assert trail.read_text().count('"UPDATE_AND_CREATE_TOPIC"') < len(names)
 
 
+def strict(file):
+    return File(file.path.parent, "formatVersion: 2\n" + file.text)
+
+
+def pruning_spares_wanted_messages(root):
+    cluster, _ = two_groups(root)
+    file = File(root, "topics:\n- name: Other\n- {name: Kept, attributes: {reserve.time: forever}}\n"
+                "- name: Unread\n- name: Read\n- {name: Lite, attributes: {message.type: LITE}}\ngroups: [name: g]\n")
+    file("apply")
+    for topic, offset in ("Kept", 1), ("Unread", 0), ("Read", 1):
+        cluster.at("b").put(topic, b"x")
+        commit(cluster, "b", topic, offset)
+    file = strict(file.edited("- name: Read\n", ""))
+    assert "Read on b: removing 1 message" in file("apply --prune") and not cluster.config("b", "Read")
+    before = exported()
+    for old, new in (("- name: Unread\n", ""), ("- {name: Kept, attributes: {reserve.time: forever}}\n", ""),
+                     ("LITE", "LITE, lite.topic.expiration: 1h")):
+        assert "--discard gives them up" in file.edited(old, new)("apply --prune", 1)
+        assert "apply would refuse" in file.edited(old, new)("diff --prune", DRIFT)
+    released = file.edited("formatVersion: 2\n", "")
+    assert "d.yaml:4: topic Unread: it also has messages on b" in released.edited(
+        "name: Unread", "{name: Unread, brokers: [a]}")("apply --prune", 1)
+    assert exported() == before
+
+    released.edited("name: Unread", "{name: Unread, brokers: [b]}")("apply --prune")
+    assert cluster.config("b", "Unread") and not cluster.config("a", "Unread")
+    assert "group g has not read 1" in released.edited("- name: Unread\n", "")("apply --prune")
+    File(root, "formatVersion: 2\ntopics: [name: Other]")("apply --prune --discard")
+    assert not cluster.config("b", "Unread") and not cluster.config("b", "Kept")
+    assert "version 3" in File(root, "formatVersion: 3\ntopics: []")("diff", 1)
+
+
+def revoked_access_returns_only_on_purpose(root):
+    cluster, _ = two_groups(root)
+    file = File(root, "topics: [name: T]\ngroups: [name: g]\nusers: [{name: ann, passwordEnv: ANN, rules: "
+                "[{resource: 'Topic:T', actions: [Pub], decision: Allow}]}]")
+    assert "--grant allows that" in strict(file)("apply", 1)
+    strict(file)("apply --grant")
+    assert "widens" not in strict(file).edited("[name: T]", "[name: T, name: New]")("apply")
+    for line, name in (("user alter ann --status disable", "User:ann"), ("user delete ann", "User:ann"),
+                       ("user alter ann -p another-secret", "User:ann"), ("topic alter T --access read-only", "Topic:T"),
+                       ("deleteAcl -s User:ann -r Topic:T", "User:ann"), ("group alter g --enabled false", "Group:g")):
+        admin(*line.split())
+        before = exported()
+        assert "--grant allows that" in strict(file)("apply", 1) and exported() == before, line
+        assert name == "Group:g" or send_code(replica(cluster, "b"), ANN) == NO_PERMISSION
+        assert f"widens access, even where it was revoked: {name}\n" in file("apply")
+        assert send_code(replica(cluster, "b"), ANN) == 0
+
+
+def at_terminal(command, answer):
+    """Returns the exit status, and whether the command has asked."""
+    master, terminal = pty.openpty()
+    os.write(master, answer + b"\n")
+    done = subprocess.run(["setsid", "--ctty", "--wait", *command], stdin=terminal, stderr=terminal,
+                          stdout=subprocess.DEVNULL, timeout=WAIT_S, check=False)
+    os.close(terminal)
+    shown = b""
+    with suppress(OSError), closing(os.fdopen(master, "rb", 0)) as screen:
+        while part := screen.read(4096):
+            shown += part
+    return done.returncode, b"Go on? [y/N]" in shown
+
+
+def a_person_is_asked(root):
+    cluster = one_open_group(root)
+    os.environ["ANN"] = ANN[1]
+    prune = File(root, "topics: [name: Other]").command("apply --prune")
+    old, new = ([MQADMIN, *line.split(), "-n", NAMESRV] for line in (f"deleteTopic -c {CLUSTER} -t T", "topic delete T"))
+    for command in prune, old, new:
+        ordinary(cluster, "T", "a")
+        assert at_terminal(command, b"n") == (0, False) and not cluster.config("a")
+        for words, answer, asks in ([], b"yes", True), (["--discard"], b"n", False):
+            ordinary(cluster, "T", "a")
+            cluster.at("a").put("T", b"unread")
+            assert at_terminal([*command, "--dry-run"], b"n") == (0, False)
+            assert at_terminal(command, b"") == (1, True) and cluster.config("a")
+            assert at_terminal([*command, *words], answer) == (0, asks) and not cluster.config("a")
+    users = File(root, "users: [{name: u, passwordEnv: ANN}]").command("apply")
+    assert at_terminal(users, b"n") == (1, True) and value("listUser", *ALL) == []
+    assert at_terminal([*users, "--grant"], b"n") == (0, False) and value("listUser", *ALL)
+
+
+def several_files_are_one_set(root):
+    cluster = one_open_group(root)
+    Path(root, "team").mkdir()
+    write_secretly(root + "/team/u.txt", ANN[1])
+    other = Path(root, "team/other.yaml")
+    other.write_text("topics: [name: B]\nusers: [{name: u, passwordFile: u.txt}]")
+    ordinary(cluster, "Old", "a")
+    file = File(root, "topics: [name: A]")
+    assert file.changes(f"--prune -f {other}") == {"create A", "create B", "create u", "delete Old"}
+    file.converge(f"--prune -f {other}")
+    assert [bool(cluster.config("a", name)) for name in ("A", "B", "Old")] == [True, True, False]
+    assert f"d.yaml:1: topic B is already defined in {other}:1" in file.edited("A", "B")(f"apply -f {other}", 1)
+    assert "--grant" in strict(file)(f"apply -f {other}", 1)
+    other.write_text("topics:\n- name: rmq_sys_x")
+    assert "other.yaml:2: topic rmq_sys_x" in file(f"apply -f {other}", 1)
+
+
+def a_key_for_some_names_is_enough_for_those(root):
+    cluster, _ = two_groups(root)
+    admin("createUser", *ALL, "-u", BOB[0], "-p", BOB[1])
+    admin("createAcl", *ALL, "-s", "User:bob", "-r", "Topic:team-*,Group:team-*", "-a", "All", "-d", "Allow")
+    os.environ["LEDGERMQ_ACCESS_KEY_FILE"] = write_secretly(root + "/bob.key", f"accessKey={BOB[0]}\nsecretKey={BOB[1]}\n")
+    for kind, change in ("topic", "-a deduplicate=true"), ("group", "--retries 3"):
+        for line in "create team-a", "describe team-a", f"alter team-a {change}", "delete team-a":
+            admin(kind, *line.split())
+        assert "permission" in admin(kind, "create", "other", want=1)
+    for count in 1, 20:
+        entries = ", ".join(f"name: team-{number}" for number in range(count))
+        file = File(root, f"topics: [{entries}]\ngroups: [{entries}]")
+        file.converge()
+    assert cluster.config("b", "team-19") and "permission" in file("apply --prune", 1)
+
+
+def requests_do_not_grow_with_the_definitions(root):
+    def count(request, response, body):
+        codes.append(request["code"])
+        for port, address in brokers.items():
+            body = body.replace(f"127.0.0.1:{port}".encode(), address.encode())
+        return response, body
+
+    def check(*words, want=0):
+        codes.clear()
+        admin(*words, "-n", namesrv, namesrv=False, want=want)
+        # Nameservers have no request that forgets several topics.
+        assert 0 < len([code for code in codes if code != FORGET_ROUTE]) < len(names), (words, Counter(codes))
+
+    def check_file(line, sections, want=0):
+        path.write_text("".join(f"{key}:\n" + "".join(f"- {{name: {name}, {more}}}\n" for name in names) + "- name: last\n"
+                                for key, more in sections.items()))
+        check(*line.split(), "-f", str(path), want=want)
+
+    cluster, _ = two_groups(root)
+    codes, brokers, names, path = [], {}, [f"t{number}" for number in range(100)], Path(root, "many")
+    with ExitStack() as relays:
+        for port in (replica(cluster, name).port for name in "ab"):
+            brokers[port] = relays.enter_context(relay(port, count))
+        namesrv = relays.enter_context(relay(NAMESRV_PORT, count))
+        check_file("apply", {"topics": "brokers: [a]", "groups": "retries: 3"})
+        check_file("diff", {"topics": "retention: 9d"}, want=DRIFT)
+        check_file("apply --prune", {"topics": "retention: 9d", "groups": "retries: 4"})
+        assert cluster.config("b", "t99")["attributes"] == {"reserve.time": "9d"}
+        assert json.loads(cluster.at("b").call(GROUP_CONFIG, {"group": "t99"})[1])["retryMaxTimes"] == 4
+        path.write_text(json.dumps([{"topicName": f"new-{name}", "perm": 6} for name in names]))
+        check("updateTopicList", *ALL, "-f", str(path))
+        path.write_text("topics: [name: last]")
+        check("apply", "--prune", "-f", str(path))
+    assert not cluster.config("a", "t99") and not cluster.config("b", "new-t99")
+    File(root, "groups: [name: last]").converge("--prune")
+
+
 RULE = "roles: [{name: r, rules: [{resource: '*', actions: [Pub], decision: Allow%s}]}]"
 MISTAKES = (
     ("# nothing", "the file is empty"), ("{}", "the file is empty"), ("topics:", "or [] for none"),
@@ -433,7 +588,9 @@ TESTS = (every_kind, drift_is_repaired, unsafe_changes_are_refused, pruning, set
          the_caller_keeps_its_access, an_allow_rule_is_never_without_its_deny_rule, a_group_is_down, a_group_retires,
          an_interrupted_run_is_finished, many_topics_go_in_lists, mistakes_are_named, imports_are_checked,
          a_static_topic_does_not_wait_for_what_the_same_run_defines, a_group_does_not_say_whether_it_retires,
-         a_caller_who_may_not_share_respects_a_retirement)
+         a_caller_who_may_not_share_respects_a_retirement, pruning_spares_wanted_messages,
+         revoked_access_returns_only_on_purpose, a_person_is_asked, several_files_are_one_set,
+         a_key_for_some_names_is_enough_for_those, requests_do_not_grow_with_the_definitions)
 
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in TESTS]))

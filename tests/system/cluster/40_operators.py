@@ -120,6 +120,20 @@ def differences_are_named_and_removed(root):
     await_figures(a, 0, "")
 
 
+def a_consumer_group_that_a_member_lacks_is_named_and_copied(root):
+    cluster = joined(Cluster(root))
+    a, b = cluster.at("a"), cluster.at("b")
+    put_group(a, "plain")
+    admin("updateSubGroup", "-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}", "-g", "noBroadcast")
+    lacking = {name: ("groupsDiffer", f"Group:{name} exists a: true; b: false") for name in ("plain", "noBroadcast")}
+    assert findings() == {lacking["noBroadcast"]}
+    admin("updateBrokerConfig", "-c", "DefaultCluster", "-k", "autoCreateSubscriptionGroup", "-v", "false")
+    assert findings() == set(lacking.values())
+    await_figures(cluster.groups["a"].replicas[0], 2, "")
+    assert equalize("--yes") == {("changes", f"Group:{name}", "exists") for name in lacking}
+    assert findings() == set() and [code_of(b.call, GET_GROUP, {"group": name}) for name in lacking] == [0, 0]
+
+
 @long_case
 def many_differences_come_in_pages(root):
     cluster = joined(Cluster(root))
@@ -239,11 +253,26 @@ def a_new_group_keeps_messages_as_long_as_the_others(root):
     cluster.groups["c"].replicas[0].start()
     cluster.wait()
     joined(cluster, "abc")
-    assert retention("c") == ("2160", "false")
+    until(lambda: retention("c") == ("2160", "false"), "the new group has the retention of the cluster")
     assert findings() == {("groupsDiffer", "Retention retainUnreadMessages a: true; b, c: false")}
+    assert "--discard gives them up" in admin("equalizeGroups", "--from", "b", "--yes", want=1)
+    assert retention("a") == ("2160", "true")
+    assert equalize("--yes", "--names", "Retention") == {("changes", "Retention", "retainUnreadMessages")}
+    assert retention("c") == ("2160", "true") and findings() == set()
+
+    def warns(value):
+        words = "updateBrokerConfig", "-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}", "-k", "fileReservedTime"
+        done = subprocess.run([MQADMIN, *words, "-v", value], capture_output=True, text=True, timeout=WAIT_S, check=True)
+        return "Messages may expire sooner" in done.stderr
+
+    assert [warns(value) for value in ("91d", "2184", "default", "1")] == [False, False, True, True]
+    assert equalize("--yes", "--discard") == {("SHORTENS", "Retention", "fileReservedTime")}
+    assert retention("b") == ("1", "true")
 
 
-TESTS = (a_new_group_keeps_messages_as_long_as_the_others, differences_are_named_and_removed, many_differences_come_in_pages, accounts_are_shown_only_to_super_users,
+TESTS = (a_new_group_keeps_messages_as_long_as_the_others, differences_are_named_and_removed,
+         a_consumer_group_that_a_member_lacks_is_named_and_copied, many_differences_come_in_pages,
+         accounts_are_shown_only_to_super_users,
          a_disabled_user_is_named_and_repaired, a_group_without_the_catalogue_is_a_note, useless_nameservers_are_named,
          a_shorter_retention_is_counted_first)
 

@@ -2,13 +2,12 @@
 #include "tools/mqadmin/cli/planning.h"
 
 #include <stdlib.h>
-#include <strings.h>
 #include <unistd.h>
 
 #include "common/auth/credentials.h"
+#include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
-#include "common/text/user_file.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/following.h"
@@ -114,9 +113,8 @@ static bool ask_person(struct runner *runner, unsigned effects)
             : effects & EFFECT_DISCARDS       ? "Stored messages would be lost, and access widened."
                                               : "Access would be widened.");
     char answer[16];
-    struct err ignored;
-    return user_input_line(answer, sizeof answer, &ignored) == 0 &&
-           (strcasecmp(answer, "y") == 0 || strcasecmp(answer, "yes") == 0);
+    struct str word = fgets(answer, sizeof answer, stdin) ? str_trim(str_of(answer)) : STR("");
+    return admin_same_name(word, "y") || admin_same_name(word, "yes");
 }
 
 static void print_done(struct runner *runner, const struct plan *p)

@@ -99,7 +99,8 @@ static const struct admin_verb update_broker_config_verb = {
     VERB_CHANGES | VERB_OF_CLUSTER,
     {TARGET_OPTIONS,
      SETTING_OPTIONS,
-     {'a', "updateAllBroker", OPT_UNUSED, NO_EFFECT "the change reaches all replicas through the log"}}};
+     {'a', "updateAllBroker", OPT_UNUSED, NO_EFFECT "the change reaches all replicas through the log"},
+     DISCARD_OPTION}};
 
 static int update_namesrv_config(struct admin *a, struct err *err)
 {

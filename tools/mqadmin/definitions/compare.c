@@ -22,8 +22,10 @@
 static void write_attributes(struct jw *w, const struct definition *d, const struct json *wanted,
                              const char *before)
 {
-    char *minimal = canonical_minimal(section_forms[d->section].kind, before);
-    struct json_doc *all = value_parse(before), *known = value_parse(minimal);
+    struct json_doc *all = value_parse(before);
+    char *minimal =
+        site_first(all, "attributes") ? canonical_minimal(section_forms[d->section].kind, before) : NULL;
+    struct json_doc *known = value_parse(minimal);
     jw_put_object(w, "attributes");
     for (const struct json *a = json_first(json_root(all), "attributes"); a; a = a->next) {
         char *key = mem_copy(a->key.p, a->key.len);
@@ -73,18 +75,24 @@ static struct json_doc *complete_settings(const struct definition *d, const char
     return complete;
 }
 
+static bool mean_the_same(const struct definition *d, const char *a, const char *b)
+{
+    char *x = canonical_minimal(section_forms[d->section].kind, a),
+         *y = canonical_minimal(section_forms[d->section].kind, b);
+    bool are_same = value_equal(x, y);
+    free(x);
+    free(y);
+    return are_same;
+}
+
 static int change_settings(struct step *s, const struct definition *d, struct err *err)
 {
     static int (*const change[SECTIONS])(struct step *, const struct json *, struct err *) = {
         topics_change, groups_change, quotas_change, named_merge, named_merge};
     struct json_doc *settings = complete_settings(d, s->before);
     int rc = change[d->section](s, json_root(settings), err);
-    char *had = canonical_minimal(section_forms[d->section].kind, s->before),
-         *gets = canonical_minimal(section_forms[d->section].kind, s->after);
-    if (value_equal(had, gets))
+    if (s->before && !value_equal(s->before, s->after) && mean_the_same(d, s->before, s->after))
         value_set(&s->after, s->before);
-    free(had);
-    free(gets);
     json_free(settings);
     return rc;
 }
@@ -196,14 +204,27 @@ static void prune(struct comparison *c)
     }
 }
 
+/* A topic mostly has the same settings on each broker group, and so do neighbours in a long file. */
+static bool repeats(const struct comparison *c, const struct step *s, const struct definition *d,
+                    const struct definition *last)
+{
+    return last && d->section == SECTION_TOPICS && c->retiring.count == 0 &&
+           value_equal(d->settings, last->settings) && value_equal(s->before, s[-1].before);
+}
+
 int compare_all(struct comparison *c, struct err *err)
 {
+    const struct definition *last = NULL;
     for (uint32_t i = 0; i < c->plan->count; i++) {
         struct step *s = &c->plan->steps[i];
         const struct definition *d = steps_definition(&c->file, s);
-        value_set(&s->after, s->before);
-        if (d && change_listed(c, s, d, err) != 0)
+        bool is_repeated = d && repeats(c, s, d, last);
+        value_set(&s->after, is_repeated ? s[-1].after : s->before);
+        if (is_repeated)
+            share_names_copy(&s->named, &s[-1].named);
+        else if (d && change_listed(c, s, d, err) != 0)
             return file_blame(d, err);
+        last = d;
     }
     spare_users(c);
     spare_roles(c);

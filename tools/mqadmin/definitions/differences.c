@@ -44,6 +44,8 @@ static void describe(struct bld *line, const struct step *s, const char *from, c
     for (const char *const *key = rule_keys; *key && to && s->kind == &rule_kind; key++)
         describe_setting(line, *key, key[1] ? NULL : "[]", json_get(had, *key), json_get(gets, *key), !from);
     for (; row && to; row = model_next(row)) {
+        if (!model_node(row, had) && !model_node(row, gets))
+            continue;
         char *usual = canonical_default(row);
         if (row->parent ? model_is_attribute(row) : row->type != MODEL_ATTRIBUTES)
             describe_setting(line, row->name, usual, model_node(row, had), model_node(row, gets), !from);
@@ -72,33 +74,39 @@ static void describe_step(struct bld *line, const struct step *s)
     free(to);
 }
 
-static void report_step(struct admin *a, const struct step *s)
+/* `line` has the details of the step `last`, or that is NULL. They often fit the next topic too. */
+static void report_step(struct admin *a, const struct step *s, const struct step *last, struct bld *line)
 {
-    struct bld line = bld_of(PLAN_TEXT_MAX_BYTES);
-    describe_step(&line, s);
+    if (!last || s->kind != &topic_kind || !value_equal(s->before, last->before) ||
+        !value_equal(s->after, last->after)) {
+        bld_drop(line);
+        *line = bld_of(PLAN_TEXT_MAX_BYTES);
+        describe_step(line, s);
+    }
     report_text(a, !s->before ? "create" : s->after ? "alter" : "delete");
     report_text(a, s->kind->name);
     report_text(a, s->kind == &rule_kind ? s->subject : steps_key(s).name);
     report_text(a, s->broker);
     report_json(a, str_of(s->before ? s->before : "null"));
     report_json(a, str_of(s->after ? s->after : "null"));
-    report_str(a, value_text(&line));
-    bld_drop(&line);
+    report_str(a, value_text(line));
 }
 
 /* The other settings of a topic that exists have steps of their own. */
-static void report_static(struct admin *a, const struct static_change *change)
+static void report_static(struct admin *a, const struct static_change *change, struct bld *line)
 {
     char before[64], after[64], all_groups[] = "*";
     snprintf(before, sizeof before, "{\"" STATIC_KEY "\":%u}", change->present_queues);
     snprintf(after, sizeof after, "{\"" STATIC_KEY "\":%u}",
              (uint32_t)topics_static_queues(change->topic->settings));
     bool is_new = change->present_queues == 0;
-    report_step(a, &(struct step){.kind = &topic_kind,
-                                  .broker = all_groups,
-                                  .topic = change->topic->name,
-                                  .before = is_new ? NULL : before,
-                                  .after = is_new ? change->topic->settings : after});
+    report_step(a,
+                &(struct step){.kind = &topic_kind,
+                               .broker = all_groups,
+                               .topic = change->topic->name,
+                               .before = is_new ? NULL : before,
+                               .after = is_new ? change->topic->settings : after},
+                NULL, line);
 }
 
 uint32_t differences_report(struct admin *a, const struct plan *p, const struct static_changes *statics)
@@ -112,11 +120,16 @@ uint32_t differences_report(struct admin *a, const struct plan *p, const struct 
         count += compare_differs(&p->steps[i]);
     if (count > 0 || a->json)
         report_table(a, "changes", columns);
+    struct bld line = {0};
     for (uint32_t i = 0; i < statics->count; i++)
-        report_static(a, &statics->at[i]);
-    for (uint32_t i = 0; i < p->count; i++)
-        if (compare_differs(&p->steps[i]))
-            report_step(a, &p->steps[i]);
+        report_static(a, &statics->at[i], &line);
+    for (const struct step *s = p->steps, *last = NULL; s < p->steps + p->count; s++) {
+        if (!compare_differs(s))
+            continue;
+        report_step(a, s, last, &line);
+        last = s;
+    }
+    bld_drop(&line);
     fflush(stdout);
     return count;
 }

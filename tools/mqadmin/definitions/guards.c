@@ -43,7 +43,8 @@ static int check_rows(const char *before, const char *after, const char *broker,
     int rc = 0;
     for (const struct model_row *row = model_rows(MODEL_TOPIC); row && rc == 0; row = model_next(row)) {
         char from[MODEL_TEXT_SIZE], to[MODEL_TEXT_SIZE];
-        if (!(row->flags & (MODEL_FIXED | MODEL_NEEDS_ARCHIVE)))
+        if (!(row->flags & (MODEL_FIXED | MODEL_NEEDS_ARCHIVE)) ||
+            model_node(row, json_root(had)) == model_node(row, json_root(gets)))
             continue;
         struct str wanted = spell(row, json_root(gets), to);
         if (str_eq(wanted, spell(row, json_root(had), from)))

@@ -75,7 +75,8 @@ static const struct {
     const char *wanted;
 } consumer_groups[] = {
     {"{retryMaxTimes:16,groupRetryPolicy:{type:\"CUSTOMIZED\"},attributes:{}}", NULL, ""},
-    {"{consumeBroadcastEnable:false,consumeFromMinEnable:false}", NULL, ""},
+    {"{consumeFromMinEnable:false}", NULL, ""},
+    {"{consumeBroadcastEnable:false,consumeFromMinEnable:false}", NULL, "exists a=true b=false;"},
     {"{retryMaxTimes:3,attributes:{x:1,y:2}}", "{attributes:{\"+y\":\"2\",x:1}, retryMaxTimes:\"3\",other:1}",
      ""},
     {"{retryMaxTimes:3}", NULL, "exists a=true b=false;"},
