@@ -325,5 +325,11 @@ def rows_of_quotas_and_users(root):
     walk.walk("user")
 
 
+@long_case
+def rows_of_retention(root):
+    Walk(root).walk("retention")
+
+
 if __name__ == "__main__":
-    sys.exit(run([(case.__name__, case) for case in (rows_of_a_topic, rows_of_a_group, rows_of_quotas_and_users)]))
+    cases = rows_of_a_topic, rows_of_a_group, rows_of_quotas_and_users, rows_of_retention
+    sys.exit(run([(case.__name__, case) for case in cases]))
