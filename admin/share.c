@@ -27,7 +27,7 @@ void share_names_add(struct share_names *names, const char *prefix, struct str n
 
 void share_names_copy(struct share_names *to, const struct share_names *from)
 {
-    ENSURE(!to->at);
+    share_names_clear(to);
     *to = (struct share_names){mem_new(from->count, sizeof *to->at), from->count, from->count};
     for (uint32_t i = 0; i < from->count; i++)
         to->at[i] = mem_copy(from->at[i], strlen(from->at[i]));

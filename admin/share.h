@@ -13,7 +13,7 @@ struct share_names {
 
 /* Adds the prefix and the name as one text, unless the set has that. */
 void share_names_add(struct share_names *names, const char *prefix, struct str name);
-/* `to` must be empty. */
+/* Replaces what `to` has. */
 void share_names_copy(struct share_names *to, const struct share_names *from);
 bool share_names_has(const struct share_names *names, const char *name);
 void share_names_clear(struct share_names *names);
