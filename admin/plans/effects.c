@@ -41,8 +41,10 @@ static unsigned judge_setting(const struct step *s)
     const struct model_row *row = model_find(MODEL_RETENTION, str_of(s->subject));
     struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
     struct str wanted = json_str(json_root(after));
-    bool loses =
-        row && (str_is(wanted, "default") || model_effects(row, json_str(json_root(before)), wanted));
+    char spelt[MODEL_TEXT_SIZE];
+    bool loses = row && (model_check(row, wanted, spelt, NULL) == 0
+                             ? model_effects(row, json_str(json_root(before)), wanted) != 0
+                             : str_is(wanted, "default"));
     json_free(before);
     json_free(after);
     return loses ? EFFECT_LOSES_MESSAGES | EFFECT_DISCARDS : 0;

@@ -266,6 +266,8 @@ def a_new_group_keeps_messages_as_long_as_the_others(root):
         return "Messages may expire sooner" in done.stderr
 
     assert [warns(value) for value in ("91d", "2184", "default", "1")] == [False, False, True, True]
+    configure(("-c", "DefaultCluster"), "readerExpiryMs", "30d")
+    assert "sooner" not in admin("updateBrokerConfig", "-c", "DefaultCluster", "-k", "readerExpiryMs", "-v", "soon", want=1)
     assert equalize("--yes", "--discard") == {("SHORTENS", "Retention", "fileReservedTime")}
     assert retention("b") == ("1", "true")
 
