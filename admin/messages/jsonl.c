@@ -213,6 +213,9 @@ int jsonl_read(struct str text, struct jsonl *l, struct err *err)
     const struct json *root = json_root(l->doc), *binary = json_get(root, "bodyBase64");
     if (json_get(root, "flaw"))
         return err_set(err, ERR_INVALID, "its body could not be read when it was exported");
+    const struct json *body = json_get(root, "body");
+    if (!binary && body && body->type != JSON_NULL && !json_str(body).p)
+        return err_set(err, ERR_INVALID, "body must be a string; jq -c '.body |= tojson' makes it one");
     l->broker = json_get_str(root, "brokerName");
     l->logical_id = json_get_i64(root, "logicalQueueId", -1);
     if (json_get(root, "spooledTimestamp"))

@@ -57,7 +57,12 @@ static int copy_to_temporary(FILE *from, const char *name, FILE **out, struct er
     unlink(path);
     while (!feof(from) && !ferror(from) && !ferror(*out))
         (void)fwrite(block, 1, fread(block, 1, sizeof block, from), *out);
-    rc = ferror(from) ? err_set(err, ERR_IO, "%s: %s", name, strerror(errno)) : stream_flush(*out, path, err);
+    if (ferror(from))
+        rc = err_set(err, ERR_IO, "%s: %s", name, strerror(errno));
+    else if (stream_flush(*out, path, err) != 0)
+        rc = err_set(err, err->code,
+                     "%s is read twice, and its copy failed: %s. Name a regular file, or set TMPDIR", name,
+                     err->text);
     if (rc != 0) {
         (void)fclose(*out);
         *out = NULL;

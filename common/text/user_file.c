@@ -50,25 +50,32 @@ static void text_release(struct text *t)
     free(t->p);
 }
 
-/* Makes room for `more` bytes and a NUL. */
-static char *text_room(struct text *t, size_t more)
+/* Makes room for `more` bytes and a NUL. A machine may have less memory than a limit allows, so that is an error. */
+static int text_reserve(struct text *t, size_t more, struct err *err)
 {
-    if (!t->p || t->len + more >= t->cap) {
-        struct text old = *t;
-        t->cap = 2 * (t->len + more) + 64;
-        t->p = mem_resize(NULL, t->cap, 1);
-        if (old.p)
-            memcpy(t->p, old.p, old.len);
-        text_release(&old);
-    }
-    return t->p + t->len;
+    if (t->p && t->len + more < t->cap)
+        return 0;
+    size_t cap = (t->len + more) / 2 * 3 + 64;
+    char *p = malloc(cap);
+    if (!p)
+        return err_set(err, ERR_IO, "it has more than %zu MiB, and there is no memory for the rest",
+                       t->len >> 20);
+    if (t->p)
+        memcpy(p, t->p, t->len);
+    text_release(t);
+    *t = (struct text){p, t->len, cap};
+    return 0;
 }
 
-static void text_append(struct text *t, const char *p, size_t len)
+static int text_append(struct text *t, const char *p, size_t len, struct err *err)
 {
-    memcpy(text_room(t, len), p, len);
+    int rc = text_reserve(t, len, err);
+    if (rc != 0)
+        return rc;
+    memcpy(t->p + t->len, p, len);
     t->len += len;
     t->p[t->len] = '\0';
+    return 0;
 }
 
 /* ---- Line by line ---- */
@@ -174,8 +181,8 @@ static int read_raw_line(struct user_lines *l, struct err *err)
                            l->number);
         bool is_cr = unit == '\r' && !l->keeps_bytes, is_text = !is_cr && unit != '\n';
         size_t taken = is_text ? run_bytes(l) : unit_bytes;
-        if (is_text)
-            text_append(&l->raw, l->unread.p, taken);
+        if (is_text && (rc = text_append(&l->raw, l->unread.p, taken, err)) != 0)
+            return rc;
         if (l->raw.len > l->line_max_bytes * unit_bytes)
             return err_set(err, ERR_TOO_LARGE, "line %" PRIu64 " has more than %zu bytes", l->number,
                            l->line_max_bytes);
@@ -193,7 +200,9 @@ static int convert_line(struct user_lines *l, struct err *err)
         return refuse_encoding(l, err);
     size_t in_left = l->raw.len, out_left = 2 * in_left;
     l->converted.len = 0;
-    char *in = l->raw.p, *out = text_room(&l->converted, out_left);
+    if (text_reserve(&l->converted, out_left, err) != 0)
+        return ERR_IO;
+    char *in = l->raw.p, *out = l->converted.p;
     if (iconv(l->converter, &in, &in_left, &out, &out_left) == (size_t)-1)
         return refuse_encoding(l, err);
     l->converted.len = (size_t)(out - l->converted.p);
@@ -205,7 +214,7 @@ int user_lines_next(struct user_lines *l, struct str *line, struct err *err)
     *line = (struct str){0};
     int rc = l->number++ == 0 && !l->keeps_bytes ? begin(l, err) : 0;
     l->raw.len = 0;
-    text_room(&l->raw, 0);
+    rc = rc != 0 ? rc : text_reserve(&l->raw, 0, err);
     rc = rc != 0 ? rc : read_raw_line(l, err);
     if (rc != 0 || (l->raw.len == 0 && !l->had_line_end))
         return rc;
@@ -272,13 +281,16 @@ static int read_all_lines(struct user_lines *l, struct str *out, struct err *err
 {
     struct text all = {0};
     struct str line;
-    int rc = 0;
-    text_append(&all, "", 0);
-    while (all.len <= l->line_max_bytes && (rc = user_lines_next(l, &line, err)) == 0 && line.p) {
-        text_append(&all, line.p, line.len);
-        text_append(&all, "\n", l->had_line_end);
+    int rc = text_append(&all, "", 0, err);
+    while (rc == 0 && all.len <= l->line_max_bytes && (rc = user_lines_next(l, &line, err)) == 0 && line.p) {
+        rc = text_append(&all, line.p, line.len, err);
+        rc = rc != 0 ? rc : text_append(&all, "\n", l->had_line_end, err);
     }
-    if (all.len > l->line_max_bytes || rc == ERR_TOO_LARGE)
+    bool is_too_large = all.len > l->line_max_bytes || rc == ERR_TOO_LARGE;
+    if (is_too_large && l->line_max_bytes % (1u << 20) == 0)
+        rc = err_set(err, ERR_TOO_LARGE, "it has more than %zu bytes (%zu MiB)", l->line_max_bytes,
+                     l->line_max_bytes >> 20);
+    else if (is_too_large)
         rc = err_set(err, ERR_TOO_LARGE, "it has more than %zu bytes", l->line_max_bytes);
     user_lines_free(l);
     if (rc == 0)

@@ -5,6 +5,7 @@
 #include "common/protocol/lite.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cli/unknown_names.h"
 
 #define BROKER_OPTIONS                                     \
     {'b', "brokerAddr", OPT_VALUE, "at this broker only"}, \
@@ -58,6 +59,7 @@ static int list_readers(struct admin *a, struct err *err)
         {"#Group", "group", -24},     {"#Topic", "topic", -24},      {"#LiteTopic", "liteTopic", -10},
         {"#Client", "clientId", -24}, {"#Broker", "broker", -16},    {"#Kind", "kind", -12},
         {"#Unread", "unread", 10},    {"#Expires", "expiryTime", 0}, {0}};
+    unknown_names_note(a);
     report_table(a, "readers", columns);
     return visit_groups(a, list_group, err);
 }

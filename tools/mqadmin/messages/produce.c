@@ -218,7 +218,10 @@ static int read_json(const struct produce *p, struct str text, lmq_message **out
 {
     struct jsonl l;
     int rc = transfer_read(text, p->topic, &p->guard, &l, err);
-    rc = rc != 0 ? rc : jsonl_check_members(&l, err);
+    /* Somebody's own JSON has no body either, and that error would not lead to the remedy. */
+    struct err unknown;
+    if (l.doc && json_root(l.doc)->type == JSON_OBJECT && jsonl_check_members(&l, &unknown) != 0)
+        rc = err_set(err, unknown.code, "%s; without --json, each line is sent as a body", unknown.text);
     if (rc == 0) {
         lmq_queue same = transfer_queue_of(&l, p->route, &p->mapping);
         if (!p->key && json_get_i64(json_root(l.doc), "queueId", l.logical_id) >= 0)
@@ -271,7 +274,10 @@ static int take_lines(struct produce *p, FILE *input, struct err *err)
         struct str text;
         rc = user_lines_next(lines, &text, err);
         if (rc == ERR_MALFORMED && !p->a->json)
-            (void)err_set(err, rc, "%s; --raw sends any bytes", err->text);
+            (void)err_set(err, rc,
+                          "%s. --raw sends each line as it is; for a whole file as one message, use --json "
+                          "with bodyBase64",
+                          err->text);
         if (rc == 0 && text.p && p->line >= p->first_line)
             rc = take_line(p, text, err);
         if (rc != 0 || !text.p)

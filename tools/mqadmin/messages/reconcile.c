@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cli/unknown_names.h"
 
 #define DEFAULT_MINUTES 60
 /* By default the audit ends with the minute that was under way so long ago: its reports and offsets have arrived. */
@@ -232,6 +233,8 @@ static int reconcile(struct admin *a, struct err *err)
     if (rc == 0 && !b.topics)
         rc = err_set(err, ERR_NOT_FOUND,
                      "no client has reported since then: name a topic with -t, or set enableReconciliation");
+    if (rc == 0 && !has_compared(&b))
+        unknown_names_note(a);
     if (rc == 0) {
         report_producers(a, &b);
         report_note(a, "\n");

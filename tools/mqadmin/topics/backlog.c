@@ -6,6 +6,7 @@
 #include "common/base/mem.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cli/unknown_names.h"
 #include "tools/mqadmin/topics/cures.h"
 #include "tools/mqadmin/topics/survey.h"
 
@@ -203,12 +204,15 @@ static int worst_first(const void *a, const void *b)
 static void report_census(struct admin *a, const struct route *cluster, const struct census *c)
 {
     struct summary *rows = mem_new(HASH_COUNT(c->readings), sizeof *rows);
-    uint32_t count = 0;
+    uint32_t count = 0, matches = 0;
     for (const struct reading *r = c->readings; r; r = r->hh.next) {
+        bool is_meant = admin_allows(a, 'g', r->group->name) && admin_allows(a, 't', r->topic->name);
         rows[count] = summary_of_reading(r);
-        count += summary_is_shown(&rows[count]) && admin_allows(a, 'g', r->group->name) &&
-                 admin_allows(a, 't', r->topic->name);
+        count += is_meant && summary_is_shown(&rows[count]);
+        matches += is_meant;
     }
+    if (matches == 0)
+        unknown_names_note(a);
     qsort(rows, count, sizeof *rows, worst_first);
     report_rows(a, cluster, rows, count);
     free(rows);

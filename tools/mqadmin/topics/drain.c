@@ -7,6 +7,7 @@
 #include "admin/absent.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cli/unknown_names.h"
 
 #define QUEUES_DEFAULT 64
 
@@ -181,6 +182,8 @@ static int relay_status(struct admin *a, struct err *err)
         return rc;
     struct drain_views views = {0};
     rc = drain_list(admin_site(a), brokers, admin_value(a, 't'), &views, err);
+    if (rc == 0 && views.count == 0)
+        unknown_names_note(a);
     if (rc == 0 || views.count > 0)
         report_views(a, &views, admin_has(a, 't'));
     drain_views_release(&views);

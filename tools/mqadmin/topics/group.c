@@ -5,6 +5,7 @@
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/planning.h"
+#include "tools/mqadmin/cli/unknown_names.h"
 #include "tools/mqadmin/topics/topic_change.h"
 
 #define GROUP_NAME_SIZE  256
@@ -209,6 +210,7 @@ static int set_consume_mode(struct admin *a, struct err *err)
     planning_put(a, &c.args, "consumerGroup", 'g');
     planning_put(a, &c.args, "mode", 'm');
     jw_put_i64(&c.args.w, "popShareQueueNum", shared);
+    unknown_names_note(a);
     rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
     planning_release(&c);
     return rc;
@@ -259,6 +261,7 @@ static int get_consume_mode(struct admin *a, struct err *err)
 {
     struct remoting_out q;
     remoting_request(&q, REMOTING_JSON, GET_ALL_MESSAGE_REQUEST_MODE, 0, false);
+    unknown_names_note(a);
     return each_target(a, show_modes, &q, err);
 }
 
@@ -291,6 +294,7 @@ static int delete_sub_group(struct admin *a, struct err *err)
     planning_begin(&c.args);
     planning_put(a, &c.args, "group", 'g');
     jw_put_bool(&c.args.w, "offsets", offsets);
+    unknown_names_note(a);
     rc = rc != 0 ? rc : planning_run_direct(a, &c, err);
     planning_release(&c);
     if (rc != 0 || admin_has(a, 'b'))

@@ -15,6 +15,7 @@
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/files.h"
 #include "tools/mqadmin/cli/planning.h"
+#include "tools/mqadmin/cli/unknown_names.h"
 
 #define GRACE_MAX_S       3600
 #define UNIT_SYS_FLAG     1
@@ -323,6 +324,7 @@ int admin_delete_topic(struct admin *a, const char *topic, struct err *err)
 
 static int delete_topic(struct admin *a, struct err *err)
 {
+    unknown_names_note(a);
     return admin_delete_topic(a, admin_value(a, 't'), err);
 }
 
