@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "broker/config/settings.h"
+#include "common/text/option.h"
 
 static const struct {
     const char *key, *value;
@@ -62,9 +63,10 @@ int dev_options_take(int *argc, char **argv, struct dev_options *out, struct con
         struct str name = {argv[i], strcspn(argv[i], "=")};
         const char **value = value_of(out, name);
         if (value) {
-            *value = name.p[name.len] == '=' ? name.p + name.len + 1 : argv[++i];
-            if (!*value || **value == '\0' || **value == '-')
+            const char *text = name.p[name.len] == '=' ? name.p + name.len + 1 : argv[++i];
+            if (!text || *text == '\0' || *text == '-')
                 return err_set(err, ERR_INVALID, "no value behind option \"%.*s\"", (int)name.len, name.p);
+            option_set(value, text, "mqbroker", name);
             taken = name;
         } else if (strcmp(argv[i], "--dev") == 0) {
             out->is_on = true;

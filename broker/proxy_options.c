@@ -9,6 +9,7 @@
 #include "broker/config/settings.h"
 #include "common/base/log.h"
 #include "common/json/json.h"
+#include "common/text/option.h"
 #include "common/text/user_file.h"
 
 #define PROXY_GRPC_PORT "8081"
@@ -45,22 +46,23 @@ int proxy_options_take(int *argc, char **argv, struct proxy_options *out, struct
         out->is_on |= strcmp(argv[i], "--enable-proxy") == 0 || is_mode_option(option_name(argv[i]));
     if (!out->is_on)
         return 0;
-    const char *mode = "local";
+    const char *mode = NULL;
     int kept = 1;
     for (int i = 1; i < *argc; i++) {
         struct str name = option_name(argv[i]);
         const char **value = value_of(out, &mode, name);
         if (value) {
-            *value = name.p[name.len] == '=' ? name.p + name.len + 1 : argv[++i];
-            if (!*value || **value == '\0')
+            const char *text = name.p[name.len] == '=' ? name.p + name.len + 1 : argv[++i];
+            if (!text || *text == '\0')
                 return err_set(err, ERR_INVALID, "no value behind option \"%.*s\"", (int)name.len, name.p);
+            option_set(value, text, "mqbroker", name);
         } else if (strcmp(argv[i], "--enable-proxy") != 0) {
             argv[kept++] = argv[i];
         }
     }
     argv[kept] = NULL;
     *argc = kept;
-    if (strcasecmp(mode, "local") == 0)
+    if (!mode || strcasecmp(mode, "local") == 0)
         return 0;
     return err_set(err, ERR_INVALID,
                    "-pm %.80s: only local is possible, because every broker serves gRPC itself. Start the "

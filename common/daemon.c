@@ -39,6 +39,16 @@ struct command_line {
     bool misused; /* the usage is shown with the error */
 };
 
+/* Like option_set, but as a line of the log, whose format a collector may rely on. */
+static void warn_of_repeat(const struct conf *conf, const char *where, struct str key, struct str value)
+{
+    const struct conf_row *row = conf_row_of(conf, key);
+    const struct conf_origin *old = row ? &conf->origins[row - conf->rows] : NULL;
+    if (old && old->where && old->text && strcmp(old->where, where) == 0 && !str_is(value, old->text))
+        LOG_WARN("a setting is given more than once; only the last value counts", "at=%s key=%s", where,
+                 row->key);
+}
+
 static int set_pair(struct conf *conf, const char *where, const char *text, struct err *err)
 {
     const char *eq = strchr(text, '=');
@@ -50,6 +60,7 @@ static int set_pair(struct conf *conf, const char *where, const char *text, stru
                        "%s: %.*s is a secret, and every user of this machine can read a command line. "
                        "Put it into a file and name that with -c, which may be given several times",
                        where, (int)key.len, key.p);
+    warn_of_repeat(conf, where, key, str_of(eq + 1));
     return conf_set_typed(conf, where, key, str_of(eq + 1), err);
 }
 
@@ -59,10 +70,12 @@ static int take_option(struct command_line *c, int option, struct err *err)
     case 'c':
         return conf_read_file(c->conf, optarg, err);
     case 'n':
-        if (c->namesrv_key)
-            return conf_set(c->conf, "-n", str_of(c->namesrv_key), str_of(optarg), err);
-        LOG_WARN("option without effect here", "option=-n");
-        return 0;
+        if (!c->namesrv_key) {
+            LOG_WARN("option without effect here", "option=-n");
+            return 0;
+        }
+        warn_of_repeat(c->conf, "-n", str_of(c->namesrv_key), str_of(optarg));
+        return conf_set(c->conf, "-n", str_of(c->namesrv_key), str_of(optarg), err);
     default:
         return set_pair(c->conf, "-D", optarg, err);
     }

@@ -44,14 +44,21 @@ TXT
 }
 
 top=$(cd "$(dirname "$0")/.." && pwd)
+declare -A given=()
+note_repeat() # option, value
+{
+    [ "${given[$1]-$2}" = "$2" ] || echo "cluster.sh: $1 is given more than once; only the last value counts" >&2
+    given[$1]=$2
+}
+
 command=${1:-}
 [ $# -gt 0 ] && shift
 groups=1 nodes=3 name=cluster
 while [ $# -gt 0 ]; do
     case $1 in
-    --groups) groups=$2; shift 2 ;;
-    --nodes) nodes=$2; shift 2 ;;
-    --name) name=$2; shift 2 ;;
+    --groups) note_repeat "$@"; groups=$2; shift 2 ;;
+    --nodes) note_repeat "$@"; nodes=$2; shift 2 ;;
+    --name) note_repeat "$@"; name=$2; shift 2 ;;
     *) echo "cluster.sh: unknown argument \"$1\"" >&2; usage >&2; exit 2 ;;
     esac
 done

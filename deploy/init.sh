@@ -565,13 +565,20 @@ cluster | install | add-group | add-replica | add-nameserver | add-console | ren
 *) refuse "\"$command\" is not a command; see --help" ;;
 esac
 
+declare -A given=()
+note_repeat() # option, value
+{
+    [ "${given[$1]-$2}" = "$2" ] || echo "mqinit: $1 is given more than once; only the last value counts" >&2
+    given[$1]=$2
+}
+
 cluster=RaftCluster groups=1 start=yes addresses=() operands=()
 while (($# > 0)); do
     [[ $1 != --*=* ]] || set -- "${1%%=*}" "${1#*=}" "${@:2}"
     [[ $# -gt 1 || ! $1 =~ ^--(name|groups|floating|balancer)$ ]] || refuse "$1 lacks a value"
     case $command:$1 in
-    cluster:--name) cluster=$2 && shift ;;
-    cluster:--groups) groups=$2 && shift ;;
+    cluster:--name) note_repeat "$@" && cluster=$2 && shift ;;
+    cluster:--groups) note_repeat "$@" && groups=$2 && shift ;;
     cluster:--floating | add-group:--floating) addresses+=("floating=$2") && shift ;;
     cluster:--balancer | add-group:--balancer) addresses+=("external=$2") && shift ;;
     install:--no-start) start=no ;;

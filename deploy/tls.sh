@@ -36,6 +36,13 @@ usage()
     sed -n '2,/^set /s/^# \{0,1\}//p' "$0"
 }
 
+declare -A given=()
+note_repeat() # option, value
+{
+    [ "${given[$1]-$2}" = "$2" ] || echo "${0##*/}: $1 is given more than once; only the last value counts" >&2
+    given[$1]=$2
+}
+
 refuse()
 {
     echo "${0##*/}: $*" >&2
@@ -154,8 +161,8 @@ while [ $# -gt 0 ]; do
     --namesrv) want_nameservers "$2" ;;
     --console) read_hosts "$2" && want console "URI:ledgermq://console,$hosts" ;;
     --client) check_name client "$2" && want "client-$2" "URI:ledgermq://client/$2" ;;
-    --at) at=${2%/} at_is_given=yes ;;
-    --until) until=$2 ;;
+    --at) note_repeat "$@" && at=${2%/} at_is_given=yes ;;
+    --until) note_repeat "$@" && until=$2 ;;
     esac
     shift $words
 done

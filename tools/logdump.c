@@ -24,6 +24,7 @@
 #include "common/base/jsonstr.h"
 #include "common/base/mem.h"
 #include "common/base/version.h"
+#include "common/text/option.h"
 #include "common/text/secret.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
@@ -310,6 +311,7 @@ int main(int argc, char **argv)
     struct dump d = {.to = UINT64_MAX};
     struct stat st;
     int c;
+    const char *from = NULL, *to = NULL;
     secret_guard_process();
     secret_held(); /* the log has users' secrets in it; no record's content is ever printed */
     while ((c = getopt_long(argc, argv, "jrf:t:h", options, NULL)) != -1) {
@@ -317,6 +319,8 @@ int main(int argc, char **argv)
             return usage(stdout);
         if (c == 'v')
             return version_print("logdump");
+        if (c == 'f' || c == 't')
+            option_set(c == 'f' ? &from : &to, optarg, "logdump", c == 'f' ? STR("--from") : STR("--to"));
         if (c == 'j')
             d.json = true;
         else if (c == 'r')

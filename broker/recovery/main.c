@@ -1,5 +1,6 @@
 /* main.c - mqrecover: reads the options and the broker's settings, and runs one command on its store. */
 #include <getopt.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,6 +14,7 @@
 #include "common/base/mem.h"
 #include "common/daemon.h"
 #include "common/text/moment.h"
+#include "common/text/option.h"
 #include "common/text/spelling.h"
 #include "dledger/core/members.h"
 
@@ -106,7 +108,8 @@ struct arguments {
     struct command_options options;
     const char *peers;
     char given[sizeof RESTRICTED];
-    char **settings; /* a command line for daemon_start */
+    const char *values[CHAR_MAX + 1]; /* by option */
+    char **settings;                  /* a command line for daemon_start */
     int settings_count;
     bool has_settings, only_prints;
 };
@@ -165,11 +168,22 @@ static int take_archive_option(struct command_options *o, int option, struct err
     return 0;
 }
 
+static void note_repeat(struct arguments *a, int option)
+{
+    char name[32] = {'-', (char)option};
+    for (const struct option *o = long_options; o->name; o++)
+        if (o->val == option)
+            snprintf(name, sizeof name, "--%s", o->name);
+    option_set(&a->values[option], optarg, "mqrecover", str_of(name));
+}
+
 static int take_option(struct arguments *a, int option, const char *word, struct err *err)
 {
     int64_t seconds;
     if (strchr(RESTRICTED, option) && !strchr(a->given, option))
         a->given[strlen(a->given)] = (char)option;
+    if (optarg && !strchr("cD:?", option)) /* -c and -D add up. */
+        note_repeat(a, option);
     switch (option) {
     case 'c':
     case 'D':

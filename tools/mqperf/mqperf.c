@@ -12,6 +12,7 @@
 #include "common/base/rng.h"
 #include "common/base/version.h"
 #include "common/files/stream.h"
+#include "common/text/option.h"
 #include "common/text/spelling.h"
 #include "tools/mqperf/mqperf.h"
 
@@ -144,6 +145,7 @@ static const struct option_row *find_option(const char *name)
 static int read_options(int argc, char **argv, struct perf_options *o, struct err *err)
 {
     int rc = 0;
+    const char *values[OPTIONS] = {0};
     o->mode = argv[1];
     for (int i = 2; i < argc && rc == 0; i++) {
         const struct option_row *row = find_option(argv[i]);
@@ -151,7 +153,9 @@ static int read_options(int argc, char **argv, struct perf_options *o, struct er
             return err_set(err, ERR_INVALID, "no option \"%s\"; mqperf -h lists them", argv[i]);
         if (row->kind != OPTION_FLAG && i + 1 == argc)
             return err_set(err, ERR_INVALID, "%s wants a value", argv[i]);
-        rc = set_option(o, row, row->kind == OPTION_FLAG ? NULL : argv[++i], err);
+        if (row->kind != OPTION_FLAG)
+            option_set(&values[row - option_rows], argv[++i], "mqperf", str_of(row->longer));
+        rc = set_option(o, row, values[row - option_rows], err);
     }
     if (rc != 0)
         return rc;
