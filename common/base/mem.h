@@ -35,6 +35,12 @@ static inline void *mem_resize(void *old, size_t count, size_t size)
     return p;
 }
 
+/* The one exception, for reading a user's file, where an error can name the cause: NULL if there is no memory. */
+static inline void *mem_try(size_t bytes)
+{
+    return malloc(bytes);
+}
+
 /* A copy of `len` bytes with a NUL behind it, so that a copied text can be printed.
  * `data` may be NULL when len is 0. */
 static inline void *mem_copy(const void *data, size_t len)

@@ -56,10 +56,11 @@ static int text_reserve(struct text *t, size_t more, struct err *err)
     if (t->p && t->len + more < t->cap)
         return 0;
     size_t cap = (t->len + more) / 2 * 3 + 64;
-    char *p = malloc(cap);
-    if (!p)
-        return err_set(err, ERR_IO, "it has more than %zu MiB, and there is no memory for the rest",
-                       t->len >> 20);
+    char *p = mem_try(cap);
+    if (!p) {
+        err_set(err, ERR_IO, "it has more than %zu MiB, and there is no memory for the rest", t->len >> 20);
+        return ERR_IO;
+    }
     if (t->p)
         memcpy(p, t->p, t->len);
     text_release(t);

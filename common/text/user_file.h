@@ -19,8 +19,8 @@
 
 /* ---- A whole file ---- */
 
-/* *out is followed by a NUL and belongs to the caller: user_file_free. More errors: ERR_NOT_FOUND, ERR_IO,
- * ERR_TOO_LARGE, and ERR_INVALID if it is no regular file. */
+/* *out is followed by a NUL and belongs to the caller: user_file_free. More errors: ERR_NOT_FOUND, ERR_IO
+ * (also for lack of memory), ERR_TOO_LARGE, and ERR_INVALID if it is no regular file. */
 int user_file_read(const char *path, size_t max_bytes, struct str *out, struct err *err) MUSTCHECK;
 /* The same for a file that is read only once, and so may be a pipe, as in `-c <(envsubst <broker.conf)`, or "-" for
  * standard input. */

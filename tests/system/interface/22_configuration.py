@@ -32,6 +32,8 @@ Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are acc
 5. the file named by `tls.config.file`, then [the proxy's file](#rocketmqs-command-lines), then the file given with `-c`
 6. the environment variable `NAMESRV_ADDR`
 
+`-c` may be repeated: all files are read, and a later one wins. If `-n`, or `-D` with the same key, is repeated, the last value counts, with a warning.
+
 `updateBrokerConfig` changes the broker settings marked † on all replicas of a running group. The value is replicated and survives restarts,
 until `-v default` removes it. Other settings need a rolling restart. `mqadmin getBrokerConfig` shows the values in force.
 

@@ -9,13 +9,13 @@ import subprocess
 import sys
 from pathlib import Path
 
-TOP = Path(__file__).resolve().parents[3]
-sys.path[:0] = [str(TOP / "tests/system/lib"), str(TOP / "tests/interface")]
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "interface"))
 import brokers
 import declared
 from dev_broker import DevBroker
 
-BIN = Path(os.environ["BIN"])
+TOP, BIN = Path(brokers.TOP), Path(os.environ["BIN"])
 NOTICE = "is given more than once; only the last value counts"
 STOP = "--no-such-option"  # It ends a program once the options before it are read.
 VALUES = {"TIME": ("1h", "2h"), "ID": ("a" * 16, "b" * 16)}
@@ -95,7 +95,8 @@ def servers_read_all_files_and_note_the_rest(root):
         assert {"listenPort=40", "listenHost=127.0.0.9"} <= set(call(BIN / server, "-p", *twice("-c", files)).stdout.split())
         done = call(BIN / server, "-p", *twice("-D", ("listenPort=40", "listenPort=41")))
         assert NOTICE in done.stderr and "listenPort=41" in done.stdout.split()
-        assert NOTICE not in call(BIN / server, "-p", "-c", files[0], *twice("-D", ("listenPort=42", "listenHost=127.0.0.9"))).stderr
+        two_keys = twice("-D", ("listenPort=42", "listenHost=127.0.0.9"))
+        assert NOTICE not in call(BIN / server, "-p", "-c", files[0], *two_keys).stderr
         for option in valued_options(declared.usage(BIN / server)).keys() - {"-c", "-D"}:
             mode = [] if option == "-n" else own[server]
             told = call(BIN / server, "-p", *mode, *twice(option, ("127.0.0.1:40", "127.0.0.1:41"))).stderr

@@ -163,7 +163,8 @@ def deletions_are_announced(root):
     assert preview == "mqadmin: T on a: would remove 5 messages; group g has not read 2\n"
     assert said("deleteSubGroup", *ALL, "-g", "g") == "mqadmin: %DLQ%g on a: removing 5 messages; 5 have no reader\n"
     assert writable("T") == "ab" and "removing 5 messages" in said("deleteTopic", *ALL, "-t", "T")
-    assert said("deleteTopic", *ALL, "-t", "T") == ""
+    unknown = "mqadmin: no running broker has the topic T; mqadmin topic list shows the names\n"
+    assert said("deleteTopic", *ALL, "-t", "T") == unknown
 
 
 def kept_messages_go_only_on_purpose(root):

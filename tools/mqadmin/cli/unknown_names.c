@@ -1,6 +1,7 @@
 /* unknown_names.c - asks whether the topic and the group of a command line exist; see unknown_names.h. */
 #include "tools/mqadmin/cli/unknown_names.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "admin/listing.h"
@@ -20,9 +21,12 @@ static bool lacks_topic(struct site site, const char *topic)
 /* It reads the lists, because asking for one group's settings makes RocketMQ create the group. */
 static bool lacks_group(struct site site, const char *group)
 {
+    char dead_letters[SITE_TOPIC_MAX]; /* They can outlive their group, whose name is then no slip. */
+    snprintf(dead_letters, sizeof dead_letters, "%s%s", DLQ_PREFIX, group);
     struct route *all = NULL;
     struct err ignored;
-    bool lacks = site_brokers(site, &all, &ignored) == 0 && all->broker_count > 0;
+    bool lacks =
+        lacks_topic(site, dead_letters) && site_brokers(site, &all, &ignored) == 0 && all->broker_count > 0;
     for (uint32_t i = 0; lacks && i < all->broker_count; i++) {
         struct json_doc *doc;
         lacks =

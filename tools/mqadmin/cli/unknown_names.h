@@ -1,4 +1,4 @@
-/* unknown_names.h - keeps a misspelt topic or group from looking like an empty result, or like a change that was made. */
+/* unknown_names.h - keeps a misspelt topic or group from looking like an empty result, or like a change. */
 #ifndef TOOLS_MQADMIN_UNKNOWN_NAMES_H
 #define TOOLS_MQADMIN_UNKNOWN_NAMES_H
 
