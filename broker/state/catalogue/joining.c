@@ -8,7 +8,7 @@
 #include "broker/state/internal.h"
 #include "broker/state/tables/accounts.h"
 
-bool joining_has_joined_peer(const struct catalogue *c)
+static bool has_joined_peer(const struct catalogue *c)
 {
     for (uint32_t i = 0; i < c->member_count; i++)
         if (!c->members[i].is_joining && strcmp(c->members[i].name, c->self) != 0)
@@ -46,7 +46,7 @@ static void inherit(struct catalogue *c, struct str object)
 
 void joining_inherit(struct catalogue *c, const struct object_list *objects)
 {
-    for (uint32_t i = 0; i < objects->count && joining_has_joined_peer(c); i++)
+    for (uint32_t i = 0; i < objects->count && has_joined_peer(c); i++)
         inherit(c, str_of(objects->names[i]));
 }
 
@@ -85,7 +85,7 @@ void joining_limit_accounts(struct state *s, const struct object_list *objects)
     struct catalogue *c = &s->catalogue->copy;
     ENSURE(!s->catalogue->is_joining);
     catalogue_list_members(c);
-    for (uint32_t i = 0; i < objects->count && joining_has_joined_peer(c); i++) {
+    for (uint32_t i = 0; i < objects->count && has_joined_peer(c); i++) {
         struct str subject = str_of(objects->names[i]);
         if (!object_is_account(subject))
             continue;

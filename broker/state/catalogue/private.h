@@ -61,7 +61,6 @@ void objects_install(struct state *s, const struct entry *e, const struct object
 
 /* ---- joining.c ---- */
 
-bool joining_has_joined_peer(const struct catalogue *c);
 /* Records for a new group what the others agree on. */
 void joining_inherit(struct catalogue *c, const struct object_list *objects);
 /* A group that is not new calls this between its first merge of accounts and the installation. */
@@ -97,7 +96,7 @@ void consumers_inherit(struct state *s, const struct entry *e, struct str object
 
 /* Adds this group's retention settings to its view as a member. */
 void settings_describe(const struct state *s, struct object_view *member);
-/* Gives a group without topics the retention settings that all other members have, unless it has set its own. */
+/* Gives a newcomer without topics the retention settings that all other members have, unless it has set its own. */
 void settings_inherit(struct state *s);
 
 /* ---- topic_fields.c and account_fields.c ---- */

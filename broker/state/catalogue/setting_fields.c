@@ -66,8 +66,10 @@ static bool has_topics(const struct state *s)
 
 void settings_inherit(struct state *s)
 {
-    if (!s->catalogue->is_joining && has_topics(s))
-        return; /* A shorter retention would delete its messages. */
+    /* It looks after each merge of its first round, because the first member may not know the others' newest values.
+     * Once it has topics, a shorter retention would delete messages. */
+    if (!s->catalogue->is_joining && (!s->identity.is_newcomer || has_topics(s)))
+        return;
     for (const struct model_row *row = model_rows(MODEL_RETENTION); row; row = model_next(row)) {
         char field[FIELD_SIZE], value[OVERRIDE_TEXT_MAX + 1];
         if (!is_published(s, row) || state_override(s, str_of(row->name)) ||

@@ -264,7 +264,6 @@ static void apply_merge(struct state *s, const struct entry *e, const ProtobufCM
         return;
     struct object_list changed = {0};
     bool is_late = !s->catalogue->is_joining && !s->catalogue->has_seen_accounts;
-    bool was_alone = !joining_has_joined_peer(c);
     while (rd_left(&in) > 0) {
         struct shard theirs;
         uint32_t id;
@@ -285,8 +284,7 @@ static void apply_merge(struct state *s, const struct entry *e, const ProtobufCM
     objects_install(s, e, &changed);
     s->catalogue->evidence.merge_heard_index = 0;
     object_list_clear(&changed);
-    if (was_alone)
-        settings_inherit(s);
+    settings_inherit(s);
 }
 
 /* Returns why the object cannot be shared, or NULL. */

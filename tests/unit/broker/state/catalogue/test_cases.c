@@ -1,4 +1,5 @@
 /* test_cases.c - what the catalogue does with conflicts, new groups, restores and bad input, case by case. */
+#include "broker/state/catalogue/identity.h"
 #include "broker/state/tables/request_modes.h"
 #include "tests/unit/broker/state/catalogue/groups.h"
 
@@ -152,11 +153,15 @@ START_TEST(a_new_group_inherits_the_retention_that_all_have_set)
         put_setting(g, "cleanFileForciblyEnable", "");
     }
     put_setting(groups + _i, "retainUnreadMessages", "true");
-    settle(pull);
     found(c);
     put_setting(c, "archiveReservedTime", "5");
     start(c, _i); /* A group that has made its own first user is not new. */
+    pull(c, a);   /* This copy lacks the settings of b. */
+    ck_assert_str_eq(setting_on(c, "fileReservedTime"), "");
     settle(pull);
+    inherit(c);
+    ck_assert(COMMIT(c, HISTORY_CONFIRM, HistoryConfirm, history_confirm,
+                     .own_author = state_catalogue_author(c->state)));
     restart(c);
     ck_assert_str_eq(setting_on(c, "fileReservedTime"), "2160");
     ck_assert_str_eq(setting_on(c, "archiveReservedTime"), "5");
