@@ -23,9 +23,7 @@ int absent_list(struct site site, const char *cluster, const char *topic, struct
                 struct err *err)
 {
     *out = NULL;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, ABSENT_BROKERS, 0, false);
-    remoting_put_str(&q, "cluster", str_of(cluster ? cluster : ""));
+    struct remoting_out q = request_with(ABSENT_BROKERS, "cluster", str_of(cluster ? cluster : ""));
     remoting_put_str(&q, "topic", str_of(topic ? topic : ""));
     for (uint32_t i = 0; i < site.namesrv->count; i++) {
         struct answer r;

@@ -1,7 +1,6 @@
 /* ask.c - see admin/ask.h. */
 #include "admin/ask.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "admin/bulkhead.h"
@@ -234,39 +233,10 @@ int ask_ok(struct asker *a, const char *address, struct remoting_out *out, const
     return rc;
 }
 
-/* ---- routes ---- */
-
 int ask_round_ended(int rc, uint32_t attempts, struct err *err)
 {
     if (!err || (rc != ERR_CLOSED && rc != ERR_TIMEOUT))
         return rc;
     return err_set(err, rc, "%s (%u attempt%s)", err->text, attempts,
                    attempts == 1 ? "" : "s, one at each address");
-}
-
-int ask_route(struct asker *a, const struct addresses *from, const char *topic, struct route **out,
-              struct err *err)
-{
-    int rc = err_set(err, ERR_NO_ROUTE, "nobody to ask for the route of topic %s", topic);
-    for (uint32_t i = 0; i < from->count; i++) {
-        struct remoting_out q;
-        remoting_request(&q, REMOTING_JSON, GET_ROUTEINFO_BY_TOPIC, 0, false);
-        remoting_put_str(&q, "topic", str_of(topic));
-        remoting_put_bool(&q, "acceptStandardJsonOnly", true);
-        struct answer r;
-        rc = ask(a, from->at[i], &q, NULL, 0, &r, err);
-        if (rc != 0)
-            continue;
-        if (r.code == RC_TOPIC_NOT_EXIST)
-            rc = err_set(err, ERR_NO_ROUTE, "topic %s is not known at %s", topic, from->at[i]);
-        else if (r.code != RC_SUCCESS)
-            rc = err_set(err, ERR_IO, "%s answered %d: %.*s", from->at[i], r.code, (int)r.remark.len,
-                         r.remark.len > 0 ? r.remark.p : "");
-        else
-            rc = route_parse(answer_body(&r), out, err);
-        answer_release(&r);
-        if (rc == 0 || rc == ERR_NO_ROUTE)
-            return rc;
-    }
-    return ask_round_ended(rc, from->count, err);
 }

@@ -45,6 +45,21 @@ struct str answer_str(const struct answer *r, const char *key);
 int64_t answer_i64(const struct answer *r, const char *key, int64_t def);
 struct str answer_body(const struct answer *r);
 
+/* These two begin a request as the tools send it. The value is lent until it is encoded. */
+static inline struct remoting_out request_of(int32_t code)
+{
+    struct remoting_out q;
+    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    return q;
+}
+
+static inline struct remoting_out request_with(int32_t code, const char *key, struct str value)
+{
+    struct remoting_out q = request_of(code);
+    remoting_put_str(&q, key, value);
+    return q;
+}
+
 /* Send and wait. 0 with any response code in *out; ERR_* with a text naming address and
  * cause when there was no answer. */
 int ask(struct asker *a, const char *address, struct remoting_out *out, const void *body, size_t body_len,
@@ -56,9 +71,5 @@ int ask_ok(struct asker *a, const char *address, struct remoting_out *out, const
 /* After a round in which each of so many addresses was asked once: returns `rc`, that of the last one. If that one was
  * not reached, the text says how many were tried. */
 int ask_round_ended(int rc, uint32_t attempts, struct err *err);
-
-/* A topic's route from the first of `from` that knows it. ERR_NO_ROUTE when all say that there is none. */
-int ask_route(struct asker *a, const struct addresses *from, const char *topic, struct route **out,
-              struct err *err) MUSTCHECK;
 
 #endif

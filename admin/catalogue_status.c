@@ -10,8 +10,7 @@
 int catalogue_status_load(struct site site, const struct route_broker *b, bool refreshes,
                           struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, CATALOGUE_STATUS, 0, false);
+    struct remoting_out q = request_of(CATALOGUE_STATUS);
     remoting_put_bool(&q, "refresh", refreshes);
     if (refreshes)
         asker_wait_for(site.asker, CATALOGUE_WAIT_MS);
@@ -35,9 +34,8 @@ static int copy_pages(struct site site, const struct route_broker *b, struct jw 
     uint64_t hidden = 0;
     int64_t cursor = 0;
     for (uint32_t pages = 0; cursor >= 0 && pages < PAGES_MAX && !w->out->full; pages++) {
-        struct remoting_out q;
         struct json_doc *page;
-        remoting_request(&q, REMOTING_JSON, CATALOGUE_DIFFERENCES, 0, false);
+        struct remoting_out q = request_of(CATALOGUE_DIFFERENCES);
         remoting_put_i64(&q, "cursor", cursor);
         int rc = site_group_json(site, b, &q, &page, err);
         if (rc != 0)

@@ -1,12 +1,10 @@
 /* consumers.c - see consumers.h. */
 #include "admin/consumers.h"
-#include "admin/operations.h"
 
 int consumers_lags(struct site site, const struct route_broker *b, const char *group, const char *topic,
                    struct lags *l, struct err *err)
 {
-    struct remoting_out q;
-    request_about_group(&q, GET_CONSUME_STATS, str_of(group));
+    struct remoting_out q = request_with(GET_CONSUME_STATS, "consumerGroup", str_of(group));
     if (topic)
         remoting_put_str(&q, "topic", str_of(topic));
     struct json_doc *doc;
@@ -20,16 +18,14 @@ int consumers_lags(struct site site, const struct route_broker *b, const char *g
 int consumers_members(struct site site, const struct route_broker *b, const char *group,
                       struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    request_about_group(&q, GET_CONSUMER_CONNECTION_LIST, str_of(group));
+    struct remoting_out q = request_with(GET_CONSUMER_CONNECTION_LIST, "consumerGroup", str_of(group));
     return site_group_json(site, b, &q, out, err);
 }
 
 int consumers_running(struct site site, const struct route_broker *b, const char *group, struct str client,
                       bool stacks, struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    request_about_group(&q, GET_CONSUMER_RUNNING_INFO, str_of(group));
+    struct remoting_out q = request_with(GET_CONSUMER_RUNNING_INFO, "consumerGroup", str_of(group));
     remoting_put_str(&q, "clientId", client);
     remoting_put_bool(&q, "jstackEnable", stacks);
     asker_wait_for(site.asker, CONSUMER_ANSWER_MS);

@@ -7,12 +7,6 @@
 
 /* ---- answers ---- */
 
-static void read_text(const struct json *node, const char *key, char *out, size_t size)
-{
-    if (!str_copy(json_get_str(node, key), out, size))
-        *out = '\0';
-}
-
 static void read_queues(const struct json *list, struct drain_view *v)
 {
     v->queues = mem_new(json_count(list) + 1, sizeof *v->queues);
@@ -25,8 +19,7 @@ static void add_view(struct drain_views *views, const struct route_broker *b, co
 {
     views->at = mem_grow(views->at, views->count, &views->cap, sizeof *views->at);
     struct drain_view *v = &views->at[views->count++];
-    *v = (struct drain_view){.target_queues = json_get_i64(node, "targetQueues", 0),
-                             .rate = json_get_i64(node, "rate", 0),
+    *v = (struct drain_view){.rate = json_get_i64(node, "rate", 0),
                              .started_ms = json_get_i64(node, "startedMs", 0),
                              .copied = json_get_i64(node, "copied", 0),
                              .left = json_get_i64(node, "left", 0),
@@ -35,12 +28,12 @@ static void add_view(struct drain_views *views, const struct route_broker *b, co
                              .unread = json_get_i64(node, "unread", 0),
                              .clients = json_get_i64(node, "clients", 0)};
     memcpy(v->broker, b->name, sizeof v->broker);
-    read_text(node, "source", v->source, sizeof v->source);
-    read_text(node, "target", v->target, sizeof v->target);
-    read_text(node, "group", v->group, sizeof v->group);
-    read_text(node, "readers", v->readers, sizeof v->readers);
-    read_text(node, "phase", v->phase, sizeof v->phase);
-    read_text(node, "trouble", v->trouble, sizeof v->trouble);
+    (void)str_copy(json_get_str(node, "source"), v->source, sizeof v->source);
+    (void)str_copy(json_get_str(node, "target"), v->target, sizeof v->target);
+    (void)str_copy(json_get_str(node, "group"), v->group, sizeof v->group);
+    (void)str_copy(json_get_str(node, "readers"), v->readers, sizeof v->readers);
+    (void)str_copy(json_get_str(node, "phase"), v->phase, sizeof v->phase);
+    (void)str_copy(json_get_str(node, "trouble"), v->trouble, sizeof v->trouble);
     read_queues(json_get(node, "queues"), v);
 }
 
@@ -83,9 +76,8 @@ static int list(struct site site, const struct route *brokers, struct choice c, 
 {
     int failed = 0;
     for (uint32_t i = 0; i < brokers->broker_count; i++) {
-        struct remoting_out q;
         struct err why;
-        remoting_request(&q, REMOTING_JSON, DRAIN_LIST, 0, false);
+        struct remoting_out q = request_of(DRAIN_LIST);
         int rc = ask_views(site, &brokers->brokers[i], &q, c, out, &why);
         if (rc != 0 && rc != ERR_UNSUPPORTED)
             failed = err_set(err, rc, "%s", why.text);
@@ -103,7 +95,7 @@ void drain_request(struct remoting_out *q, const struct drain_order *o, bool dry
 {
     const char *const texts[][2] = {{"action", o->action}, {"target", o->target},   {"source", o->source},
                                     {"group", o->group},   {"readers", o->readers}, {"key", o->key}};
-    remoting_request(q, REMOTING_JSON, DRAIN_CHANGE, 0, false);
+    *q = request_of(DRAIN_CHANGE);
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++)
         if (texts[i][1])
             remoting_put_str(q, texts[i][0], str_of(texts[i][1]));
@@ -132,12 +124,8 @@ static int tell(struct site site, const struct route_broker *b, const struct dra
                 struct err *err)
 {
     struct remoting_out q;
-    struct answer answer;
     drain_request(&q, order, false);
-    int rc = site_ask_group(site, b, &q, STR(""), &answer, err);
-    if (rc == 0)
-        answer_release(&answer);
-    return rc;
+    return site_ask_group(site, b, &q, STR(""), NULL, err);
 }
 
 int drain_change(struct site site, const struct route *brokers, const struct drain_order *order,

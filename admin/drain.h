@@ -42,7 +42,7 @@ struct drain_view {
     char source[DRAIN_NAME_SIZE], target[DRAIN_NAME_SIZE], group[DRAIN_NAME_SIZE], readers[DRAIN_NAME_SIZE];
     char phase[16];   /* as drawn above, or "cancelled" */
     char trouble[16]; /* why a running one stands still: "diskFull", "unreadable", "notStored"; or "" */
-    int64_t target_queues, rate, started_ms;
+    int64_t rate, started_ms;
     int64_t copied, left; /* messages */
     int64_t keyless;      /* of the copied: they were not spread, but stay with the others of their queue */
     int64_t expired;      /* retention took them before they were copied */

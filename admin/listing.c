@@ -41,10 +41,8 @@ int listing_load(listing_ask *ask_page, void *arg, int32_t code, struct json_doc
     jw_put_object(&w, table);
     int rc;
     do {
-        struct remoting_out q;
         struct answer page;
-        remoting_request(&q, REMOTING_JSON, code, 0, false);
-        remoting_put_str(&q, FIELD_AFTER, str_of(after));
+        struct remoting_out q = request_with(code, FIELD_AFTER, str_of(after));
         rc = ask_page(arg, &q, &page, err);
         rc = rc != 0 ? rc : add_page(&page, table, after, &w, &statics, err);
     } while (rc == 0 && after[0]);

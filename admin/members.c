@@ -8,8 +8,7 @@
 int members_describe(struct site site, const struct route_broker *group, struct json_doc **out,
                      struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, CATALOGUE_SHARE, 0, false);
+    struct remoting_out q = request_of(CATALOGUE_SHARE);
     remoting_put_bool(&q, "dryRun", true);
     int rc = site_group_json(site, group, &q, out, err);
     /* A broker with access control may deny a request because it does not know it. */

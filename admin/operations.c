@@ -12,20 +12,6 @@ struct topic_config topic_config_of(const struct json *config, int64_t queues)
                                  .order = json_get_bool(config, "order", false)};
 }
 
-struct remoting_out *request_about_topic(struct remoting_out *q, int32_t code, struct str topic)
-{
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(q, "topic", topic);
-    return q;
-}
-
-struct remoting_out *request_about_group(struct remoting_out *q, int32_t code, struct str group)
-{
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(q, "consumerGroup", group);
-    return q;
-}
-
 void request_physical(struct remoting_out *q)
 {
     remoting_put_bool(q, FIELD_LOGICAL, false);
@@ -34,7 +20,7 @@ void request_physical(struct remoting_out *q)
 struct remoting_out *request_put_topic(struct remoting_out *q, const char *topic,
                                        const struct topic_config *t)
 {
-    request_about_topic(q, UPDATE_AND_CREATE_TOPIC, str_of(topic));
+    *q = request_with(UPDATE_AND_CREATE_TOPIC, "topic", str_of(topic));
     remoting_put_str(q, "defaultTopic", STR("TBW102"));
     remoting_put_i64(q, "readQueueNums", t->read_queues);
     remoting_put_i64(q, "writeQueueNums", t->write_queues);
@@ -47,14 +33,13 @@ struct remoting_out *request_put_topic(struct remoting_out *q, const char *topic
 
 void request_put_group(struct remoting_out *q, const char *group)
 {
-    remoting_request(q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, 0, false);
+    *q = request_of(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP);
     remoting_put_str(q, "groupName", str_of(group)); /* Only the audit trail reads it. */
 }
 
 struct remoting_out *request_delete_group(struct remoting_out *q, const char *group, bool with_offsets)
 {
-    remoting_request(q, REMOTING_JSON, DELETE_SUBSCRIPTIONGROUP, 0, false);
-    remoting_put_str(q, "groupName", str_of(group));
+    *q = request_with(DELETE_SUBSCRIPTIONGROUP, "groupName", str_of(group));
     remoting_put_bool(q, "cleanOffset", with_offsets);
     return q;
 }

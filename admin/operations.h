@@ -21,9 +21,6 @@ struct topic_config {
 /* From RocketMQ's TopicConfig. What it lacks gets its default, but a number of queues gets `queues`. */
 struct topic_config topic_config_of(const struct json *config, int64_t queues);
 
-/* Any request whose first field is "topic", or "consumerGroup". */
-struct remoting_out *request_about_topic(struct remoting_out *q, int32_t code, struct str topic);
-struct remoting_out *request_about_group(struct remoting_out *q, int32_t code, struct str group);
 /* Says that the request's queue and offsets are physical, as those of statistics and stored messages are. */
 void request_physical(struct remoting_out *q);
 /* Makes or changes a topic. admin/resize.h adds the fields for a safe change of its queues. */

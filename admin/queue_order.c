@@ -43,8 +43,7 @@ static void edit_order(struct str order, const char *broker, int64_t queues, enu
 
 static struct remoting_out *about_order(struct remoting_out *q, int32_t code, const char *topic)
 {
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(q, "namespace", STR(ORDER_NAMESPACE));
+    *q = request_with(code, "namespace", STR(ORDER_NAMESPACE));
     remoting_put_str(q, "key", str_of(topic));
     return q;
 }
@@ -55,12 +54,9 @@ static int put_at(struct site site, const char *address, const char *topic, cons
     if (order->full)
         return err_set(err, ERR_TOO_LARGE, "the orderTopicConf of %s is too long", topic);
     struct remoting_out q;
-    struct answer done;
     remoting_put_str(about_order(&q, order->b ? PUT_KV_CONFIG : DELETE_KV_CONFIG, topic), "value",
                      buf_str(order->b));
-    int rc = site_ask_address(site, address, &q, STR(""), &done, err);
-    answer_release(&done);
-    return rc;
+    return site_ask_address(site, address, &q, STR(""), NULL, err);
 }
 
 /* Brokers that answer in a nameserver's place keep no keys. */
@@ -112,18 +108,16 @@ bool queue_order_lists(struct str order, const char *broker)
 
 int queue_orders_load(struct site site, const char *address, struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_KVLIST_BY_NAMESPACE, 0, false);
-    remoting_put_str(&q, "namespace", STR(ORDER_NAMESPACE));
+    struct remoting_out q = request_with(GET_KVLIST_BY_NAMESPACE, "namespace", STR(ORDER_NAMESPACE));
     return site_address_json(site, address, &q, out, err);
 }
 
 bool queue_order_may_list(struct site site, struct str topic, const char *broker)
 {
-    struct remoting_out q;
     struct json_doc *route;
     struct err ignored;
-    remoting_put_bool(request_about_topic(&q, GET_ROUTEINFO_BY_TOPIC, topic), "acceptStandardJsonOnly", true);
+    struct remoting_out q = request_with(GET_ROUTEINFO_BY_TOPIC, "topic", topic);
+    remoting_put_bool(&q, "acceptStandardJsonOnly", true);
     if (site_namesrv_json(site, &q, &route, &ignored) != 0)
         return true;
     bool is_listed = queue_order_lists(json_get_str(json_root(route), "orderTopicConf"), broker);

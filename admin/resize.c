@@ -23,9 +23,7 @@ static void read_view(const struct answer *answer, struct resize_view *v)
 int resize_check(struct site site, const struct route_broker *b, const struct resize_order *order,
                  struct resize_view *out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RESIZE_PLAN, 0, false);
-    remoting_put_str(&q, "topic", str_of(order->topic));
+    struct remoting_out q = request_with(RESIZE_PLAN, "topic", str_of(order->topic));
     remoting_put_i64(&q, "readQueueNums", order->read_queues);
     remoting_put_i64(&q, "writeQueueNums", order->write_queues);
     resize_put_fields(&q, order);

@@ -68,9 +68,8 @@ static void write_row(struct jw *w, const struct member_settings *members, uint3
 static int load_settings(struct site site, const struct route_broker *b, struct json_doc **out,
                          struct err *err)
 {
-    struct remoting_out q;
     struct answer answer;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_CONFIG);
     int rc = site_ask_group(site, b, &q, STR(""), &answer, err);
     rc = rc != 0 ? rc : site_parse_settings(&answer, out, err);
     for (const struct model_row *row = model_rows(MODEL_RETENTION); rc == 0 && row; row = model_next(row))

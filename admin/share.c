@@ -41,6 +41,32 @@ bool share_names_has(const struct share_names *names, const char *name)
     return false;
 }
 
+void share_names_append(struct share_names *names, struct str name)
+{
+    names->at = mem_grow(names->at, names->count, &names->cap, sizeof *names->at);
+    names->at[names->count++] = mem_copy(name.p, name.len);
+}
+
+static int compare_names(const void *x, const void *y)
+{
+    return strcmp(*(char *const *)x, *(char *const *)y);
+}
+
+void share_names_sort(struct share_names *names)
+{
+    if (names->count == 0)
+        return;
+    qsort(names->at, names->count, sizeof *names->at, compare_names);
+    uint32_t kept = 1;
+    for (uint32_t i = 1; i < names->count; i++) {
+        if (strcmp(names->at[kept - 1], names->at[i]) == 0)
+            free(names->at[i]);
+        else
+            names->at[kept++] = names->at[i];
+    }
+    names->count = kept;
+}
+
 void share_names_clear(struct share_names *names)
 {
     for (uint32_t i = 0; i < names->count; i++)
@@ -85,10 +111,9 @@ static uint32_t write_body(struct bld *body, const struct share_object *objects,
 static int send_body(struct site site, const struct route_broker *source, struct str body,
                      struct share_names *following, struct err *err)
 {
-    struct remoting_out q;
     struct answer answer;
     struct json_doc *doc = NULL;
-    remoting_request(&q, REMOTING_JSON, CATALOGUE_SHARE, 0, false);
+    struct remoting_out q = request_of(CATALOGUE_SHARE);
     asker_wait_for(site.asker, CATALOGUE_WAIT_MS);
     int rc = site_ask_group(site, source, &q, body, &answer, err);
     asker_wait_for(site.asker, ASK_TIMEOUT_MS);

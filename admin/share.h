@@ -16,6 +16,9 @@ void share_names_add(struct share_names *names, const char *prefix, struct str n
 /* Replaces what `to` has. */
 void share_names_copy(struct share_names *to, const struct share_names *from);
 bool share_names_has(const struct share_names *names, const char *name);
+/* A long list is faster so: append all names, and then sort them, which drops the repeats. */
+void share_names_append(struct share_names *names, struct str name);
+void share_names_sort(struct share_names *names);
 void share_names_clear(struct share_names *names);
 
 struct share_object {

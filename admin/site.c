@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "common/config/conf.h"
-#include "common/json/json_put.h"
 
 #define SETTINGS_BYTES_MAX (16u << 20) /* Limits the settings of a server, as JSON. */
 
@@ -26,22 +25,24 @@ int site_error_of(int32_t response_code, int otherwise)
     }
 }
 
-/* A refusal is released and becomes an error. */
-static int check(const char *address, struct answer *r, struct err *err)
+/* A refusal is released and becomes an error. Any other answer stays only if it is wanted. */
+static int check(const char *address, struct answer *r, bool is_wanted, struct err *err)
 {
-    if (r->code == RC_SUCCESS || answer_i64(r, FIELD_BEFORE, 0) > 0) /* a page of a search may be empty */
-        return 0;
-    int rc = err_set(err, site_error_of(r->code, ERR_IO), "%s answered %d: %.*s", address, r->code,
+    int rc = 0;
+    if (r->code != RC_SUCCESS && answer_i64(r, FIELD_BEFORE, 0) <= 0) /* a page of a search may be empty */
+        rc = err_set(err, site_error_of(r->code, ERR_IO), "%s answered %d: %.*s", address, r->code,
                      (int)r->remark.len, r->remark.p);
-    answer_release(r);
+    if (rc != 0 || !is_wanted)
+        answer_release(r);
     return rc;
 }
 
 int site_ask_address(struct site site, const char *address, struct remoting_out *q, struct str body,
                      struct answer *answer, struct err *err)
 {
-    int rc = ask(site.asker, address, q, body.p, body.len, answer, err);
-    return rc != 0 ? rc : check(address, answer, err);
+    struct answer unwanted;
+    int rc = ask(site.asker, address, q, body.p, body.len, answer ? answer : &unwanted, err);
+    return rc != 0 ? rc : check(address, answer ? answer : &unwanted, answer != NULL, err);
 }
 
 int site_reach_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
@@ -60,8 +61,9 @@ int site_ask_group(struct site site, const struct route_broker *b, struct remoti
                    struct answer *answer, struct err *err)
 {
     const char *address = "";
-    int rc = site_reach_group(site, b, q, body, answer, &address, err);
-    return rc != 0 ? rc : check(address, answer, err);
+    struct answer unwanted;
+    int rc = site_reach_group(site, b, q, body, answer ? answer : &unwanted, &address, err);
+    return rc != 0 ? rc : check(address, answer ? answer : &unwanted, answer != NULL, err);
 }
 
 int site_ask_namesrv(struct site site, struct remoting_out *q, struct answer *answer, struct err *err)
@@ -126,14 +128,36 @@ int site_address_json(struct site site, const char *address, struct remoting_out
 
 const struct json *site_first(const struct json_doc *doc, const char *key)
 {
-    const struct json *list = doc ? json_get(json_root(doc), key) : NULL;
-    return list ? list->first : NULL;
+    return json_first(json_root(doc), key);
+}
+
+int site_route(struct site site, const char *topic, struct route **out, struct err *err)
+{
+    int rc = err_set(err, ERR_NO_ROUTE, "nobody to ask for the route of topic %s", topic);
+    for (uint32_t i = 0; i < site.namesrv->count; i++) {
+        struct remoting_out q = request_with(GET_ROUTEINFO_BY_TOPIC, "topic", str_of(topic));
+        remoting_put_bool(&q, "acceptStandardJsonOnly", true);
+        struct answer r;
+        rc = ask(site.asker, site.namesrv->at[i], &q, NULL, 0, &r, err);
+        if (rc != 0)
+            continue;
+        if (r.code == RC_TOPIC_NOT_EXIST)
+            rc = err_set(err, ERR_NO_ROUTE, "topic %s is not known at %s", topic, site.namesrv->at[i]);
+        else if (r.code != RC_SUCCESS)
+            rc = err_set(err, ERR_IO, "%s answered %d: %.*s", site.namesrv->at[i], r.code, (int)r.remark.len,
+                         r.remark.len > 0 ? r.remark.p : "");
+        else
+            rc = route_parse(answer_body(&r), out, err);
+        answer_release(&r);
+        if (rc == 0 || rc == ERR_NO_ROUTE)
+            return rc;
+    }
+    return ask_round_ended(rc, site.namesrv->count, err);
 }
 
 int site_brokers(struct site site, struct route **out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_CLUSTER_INFO, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_CLUSTER_INFO);
     struct answer r;
     int rc = site_ask_namesrv(site, &q, &r, err);
     if (rc != 0)

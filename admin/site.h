@@ -26,12 +26,13 @@ struct site {
 /* The ERR_* that the head of this file names for a refusal; `otherwise` takes the place of ERR_IO. */
 int site_error_of(int32_t response_code, int otherwise);
 
+/* `answer` may be NULL, also for site_ask_group, if only yes or no matters. */
 int site_ask_address(struct site site, const char *address, struct remoting_out *q, struct str body,
                      struct answer *answer, struct err *err) MUSTCHECK;
 /* Any replica of a group answers for its leader: the leader is asked, and the others when it cannot be reached. */
 int site_ask_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
                    struct answer *answer, struct err *err) MUSTCHECK;
-/* The same, but a refusal is an answer, too. *address is who gave it; `address` may be NULL. */
+/* As site_ask_group, but a refusal is an answer, too. *address is who gave it; `address` may be NULL. */
 int site_reach_group(struct site site, const struct route_broker *b, struct remoting_out *q, struct str body,
                      struct answer *answer, const char **address, struct err *err) MUSTCHECK;
 /* The first nameserver that has an answer. */
@@ -55,6 +56,8 @@ const struct json *site_first(const struct json_doc *doc, const char *key);
 /* For the requests that are answered with the field "offset". *offset is untouched after an error. */
 int site_ask_offset(struct site site, const struct route_broker *b, struct remoting_out *q, int64_t *offset,
                     struct err *err) MUSTCHECK;
+/* A topic's route from the first nameserver that answers. ERR_NO_ROUTE if that has none. free(*out). */
+int site_route(struct site site, const char *topic, struct route **out, struct err *err) MUSTCHECK;
 /* All broker groups, by name. free(*out). */
 int site_brokers(struct site site, struct route **out, struct err *err) MUSTCHECK;
 /* Copies the name of a group. If only its address is known, the nameservers are asked. */

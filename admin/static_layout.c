@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "admin/operations.h"
 #include "common/base/mem.h"
 
 bool static_config_is_static(const struct json *config)
@@ -14,8 +13,8 @@ bool static_config_is_static(const struct json *config)
 int static_config_load(struct site site, const struct route_broker *b, const char *topic,
                        struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_put_bool(request_about_topic(&q, GET_TOPIC_CONFIG, str_of(topic)), FIELD_LOGICAL, true);
+    struct remoting_out q = request_with(GET_TOPIC_CONFIG, "topic", str_of(topic));
+    remoting_put_bool(&q, FIELD_LOGICAL, true);
     int rc = site_group_json(site, b, &q, out, err);
     /* RocketMQ 4 does not know the request, and early versions of 5 call a missing topic a system error. */
     bool is_missing = rc == ERR_NO_ROUTE || (rc == ERR_IO && strstr(err->text, "No topic in this broker"));
@@ -71,7 +70,7 @@ int static_layout_of_topic(struct site site, const char *topic, struct static_la
 {
     struct route *route;
     *out = (struct static_layout){0};
-    int rc = ask_route(site.asker, site.namesrv, topic, &route, err);
+    int rc = site_route(site, topic, &route, err);
     if (rc != 0)
         return rc == ERR_NO_ROUTE ? 0 : rc;
     rc = static_layout_load(site, route, topic, out, err);
@@ -109,7 +108,7 @@ void static_layout_release(struct static_layout *l)
 
 const struct json *static_layout_config(const struct static_layout *l, uint32_t group)
 {
-    return l->configs[group] ? json_root(l->configs[group]) : NULL;
+    return json_root(l->configs[group]);
 }
 
 const struct static_piece *static_layout_last(const struct static_layout *l, int64_t queue_id)

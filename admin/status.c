@@ -14,8 +14,7 @@ void runtime_info_read(struct json_doc *doc, struct runtime_info *out)
 static int ask_json(struct site site, const struct route_broker *group, const char *address, int32_t code,
                     const char *part, struct json_doc **doc, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     if (part)
         remoting_put_bool(&q, part, true);
     return group ? site_group_json(site, group, &q, doc, err)

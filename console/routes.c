@@ -11,6 +11,7 @@
 #include "console/api/changes.h"
 #include "console/api/cluster.h"
 #include "console/api/dead_letters.h"
+#include "console/api/fanout.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
 #include "console/api/members.h"
@@ -66,9 +67,9 @@ const struct endpoint routes_api[] = {
     {"GET", "/cluster/{broker}/replicas", ROLE_VIEWER, .on_loop = cluster_replicas},
     {"GET", "/cluster/{broker}/settings", ROLE_VIEWER, .on_loop = setup_prepare_broker,
      .on_worker = setup_broker},
-    {"GET", "/quotas", ROLE_VIEWER, .on_loop = quotas_prepare, .on_worker = quotas_list},
-    {"GET", "/accounts/users", ROLE_ADMIN, .on_loop = accounts_prepare, .on_worker = accounts_list_users},
-    {"GET", "/accounts/rules", ROLE_ADMIN, .on_loop = accounts_prepare, .on_worker = accounts_list_rules},
+    {"GET", "/quotas", ROLE_VIEWER, .on_loop = fanout_prepare, .on_worker = quotas_list},
+    {"GET", "/accounts/users", ROLE_ADMIN, .on_loop = fanout_prepare, .on_worker = accounts_list_users},
+    {"GET", "/accounts/rules", ROLE_ADMIN, .on_loop = fanout_prepare, .on_worker = accounts_list_rules},
     {"GET", "/doctor", ROLE_VIEWER, .on_worker = about_doctor, .timeout_ms = DOCTOR_TIMEOUT_MS},
     {"GET", "/history", ROLE_VIEWER, .on_loop = series_from_memory, .on_worker = series_ask_prometheus,
      .after = series_from_prometheus},

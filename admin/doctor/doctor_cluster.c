@@ -6,7 +6,6 @@
 #include "admin/catalogue_status.h"
 #include "common/base/cut.h"
 #include "common/protocol/cluster_id.h"
-#include "common/vitals.h"
 
 #define MEMBERS_NAMED 3u /* Limits the members that are named for one value. */
 
@@ -71,7 +70,7 @@ static void check_nameservers(const struct doctor_facts *facts, const struct gro
 
 static struct str obstacle_of(const struct group_facts *g)
 {
-    return json_get_str(g->catalogue ? json_root(g->catalogue) : NULL, "obstacle");
+    return json_get_str(json_root(g->catalogue), "obstacle");
 }
 
 /* With access control, a broker that has no catalogue refuses the exchange like one that has another key. */
@@ -136,7 +135,7 @@ static void check_refused(const struct doctor_facts *facts, const struct server_
 
 static struct str id_of(const struct group_facts *g)
 {
-    return json_get_str(g->catalogue ? json_root(g->catalogue) : NULL, FIELD_CLUSTER_ID);
+    return json_get_str(json_root(g->catalogue), FIELD_CLUSTER_ID);
 }
 
 static int64_t count_groups(const struct doctor_facts *facts, struct str id)

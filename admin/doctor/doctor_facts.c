@@ -59,8 +59,7 @@ static int require_member(struct json_doc **doc, const char *key, struct err *er
 /* Returns true with an answer to release. A server that does not know the request has answered all the same. */
 static bool ask_server(struct site site, struct server_facts *s, int32_t code, struct answer *answer)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     remoting_put_bool(&q, VITALS_FIELD, true);
     int rc = site_ask_address(site, s->address, &q, STR(""), answer, &s->cause);
     if (rc == ERR_CLOSED || rc == ERR_TIMEOUT)
@@ -172,9 +171,8 @@ static bool names_absent_topics(const struct doctor_facts *facts)
 
 static void ask_topics(struct site site, struct doctor_facts *facts)
 {
-    struct remoting_out q;
     struct err err;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
+    struct remoting_out q = request_of(GET_ALL_TOPIC_LIST_FROM_NAMESERVER);
     if (site_namesrv_json(site, &q, &facts->topics, &err) != 0 ||
         require_member(&facts->topics, "topicList", &err) != 0)
         record_failure(facts, "", "", "the list of topics", &err)->severity = DOCTOR_WARNING;
@@ -196,11 +194,9 @@ static void add_absent(struct doctor_facts *facts, const struct route *registere
 static void ask_absent(struct site site, const struct server_facts *s, const struct route *registered,
                        const char *cluster, struct doctor_facts *facts)
 {
-    struct remoting_out q;
     struct json_doc *list;
     struct err err;
-    remoting_request(&q, REMOTING_JSON, ABSENT_BROKERS, 0, false);
-    remoting_put_str(&q, "cluster", str_of(cluster ? cluster : ""));
+    struct remoting_out q = request_with(ABSENT_BROKERS, "cluster", str_of(cluster ? cluster : ""));
     int rc = site_address_json(site, s->address, &q, &list, &err);
     if (rc == 0 && json_root(list)->type != JSON_ARRAY)
         rc = err_set(&err, ERR_MALFORMED, "the answer is no list");
@@ -288,7 +284,7 @@ static bool ask_routed(struct site site, struct server_facts *s, struct doctor_f
     struct err err;
     memcpy(only.at[0], s->address, sizeof s->address);
     free(s->routed);
-    int rc = ask_route(site.asker, &only, WITNESS_TOPIC, &s->routed, &err);
+    int rc = site_route((struct site){site.asker, &only}, WITNESS_TOPIC, &s->routed, &err);
     /* A nameserver without any topic answers that it is not ready. */
     bool has_none = rc == ERR_NO_ROUTE || (rc == ERR_IO && strstr(err.text, "not ready"));
     if (rc != 0)

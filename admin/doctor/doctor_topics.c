@@ -3,7 +3,6 @@
 
 #include "common/base/cut.h"
 #include "common/base/mem.h"
-#include "common/vitals.h"
 
 #define FINDINGS_MAX 50u /* This limits the pairs that are reported. */
 

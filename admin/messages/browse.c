@@ -10,6 +10,7 @@
 
 #include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
+#include "admin/share.h"
 #include "common/base/clock.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
@@ -296,27 +297,19 @@ static void search_topics(struct browse *b, const struct route *groups, char *co
     }
 }
 
-static int by_name(const void *left, const void *right)
-{
-    return strcmp(*(char *const *)left, *(char *const *)right);
-}
-
 /* Sorted. Trace records have the keys of the messages they tell of, and would only be in the way. */
-static int list_topics(const struct browse *b, char ***topics, uint32_t *count, struct err *err)
+static int list_topics(const struct browse *b, struct share_names *topics, struct err *err)
 {
-    struct remoting_out request;
+    struct remoting_out request = request_of(GET_ALL_TOPIC_LIST_FROM_NAMESERVER);
     struct json_doc *doc = NULL;
-    remoting_request(&request, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
     int rc = b->filter.topic ? 0 : site_namesrv_json(b->site, &request, &doc, err);
-    const struct json *name = site_first(doc, "topicList");
-    *topics = mem_new(name ? json_count(name->parent) : 1, sizeof **topics);
     if (b->filter.topic)
-        (*topics)[(*count)++] = mem_copy(b->filter.topic, strlen(b->filter.topic));
-    for (; name; name = name->next)
+        share_names_append(topics, str_of(b->filter.topic));
+    for (const struct json *name = site_first(doc, "topicList"); name; name = name->next)
         if (!str_is(json_str(name), TOPIC_TRACE))
-            (*topics)[(*count)++] = mem_copy(json_str(name).p, json_str(name).len);
+            share_names_append(topics, json_str(name));
     json_free(doc);
-    qsort(*topics, *count, sizeof **topics, by_name);
+    share_names_sort(topics);
     return rc;
 }
 
@@ -329,17 +322,14 @@ int browse_index(struct browse *b, struct err *err)
                        str_copy(left, at.topic, sizeof at.topic)))
         return wrong_cursor(b->cursor, err);
     struct route *groups = NULL;
-    char **topics = NULL;
-    uint32_t count = 0;
-    int rc = b->filter.topic ? ask_route(b->site.asker, b->site.namesrv, b->filter.topic, &groups, err)
+    struct share_names topics = {0};
+    int rc = b->filter.topic ? site_route(b->site, b->filter.topic, &groups, err)
                              : site_brokers(b->site, &groups, err);
-    rc = rc != 0 ? rc : list_topics(b, &topics, &count, err);
+    rc = rc != 0 ? rc : list_topics(b, &topics, err);
     b->begun_ms = clock_mono_ms();
     if (rc == 0)
-        search_topics(b, groups, topics, count, at);
-    while (count > 0)
-        free(topics[--count]);
-    free(topics);
+        search_topics(b, groups, topics.at, topics.count, at);
+    share_names_clear(&topics);
     free(groups);
     return rc;
 }

@@ -12,8 +12,7 @@
 static void put_group(struct site site, const struct route_broker *b, const struct stored *m,
                       struct str group, struct jw *w)
 {
-    struct remoting_out q;
-    request_about_group(&q, QUERY_CONSUMER_OFFSET, group);
+    struct remoting_out q = request_with(QUERY_CONSUMER_OFFSET, "consumerGroup", group);
     remoting_put_str(&q, "topic", m->topic);
     remoting_put_i64(&q, "queueId", m->queue_id);
     request_physical(&q);
@@ -30,9 +29,8 @@ static void put_group(struct site site, const struct route_broker *b, const stru
 static int put_groups(struct site site, const struct route_broker *b, const struct stored *m, struct jw *w,
                       struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *doc;
-    request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, m->topic);
+    struct remoting_out q = request_with(QUERY_TOPIC_CONSUME_BY_WHO, "topic", m->topic);
     int rc = site_group_json(site, b, &q, &doc, err);
     const struct json *group = site_first(doc, "groupList");
     jw_put_array(w, "groups");

@@ -97,8 +97,7 @@ int find_place(struct site site, const char *id, struct route_broker *out, uint6
 int find_at(struct site site, const struct route_broker *b, uint64_t position, struct answer *answer,
             struct stored *m, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, VIEW_MESSAGE_BY_ID, 0, false);
+    struct remoting_out q = request_of(VIEW_MESSAGE_BY_ID);
     remoting_put_i64(&q, "offset", (int64_t)position);
     const char *address = "";
     int rc = site_reach_group(site, b, &q, STR(""), answer, &address, err);
@@ -147,7 +146,7 @@ static int search_group(struct site site, const struct route_broker *b, struct s
 int find_by_key(struct site site, const struct route_broker *b, struct search *s, struct err *err)
 {
     struct route *route = NULL;
-    int rc = b ? search_group(site, b, s, err) : ask_route(site.asker, site.namesrv, s->topic, &route, err);
+    int rc = b ? search_group(site, b, s, err) : site_route(site, s->topic, &route, err);
     for (uint32_t i = 0; route && i < route->broker_count; i++) {
         struct err why;
         int failed = search_group(site, &route->brokers[i], s, &why);

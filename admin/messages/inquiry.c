@@ -46,10 +46,9 @@ static void miss(struct inquiry *q, const struct route_broker *b, const char *wh
 /* NULL: there is no such message, or no answer. */
 static struct json_doc *ask_facts(struct inquiry *q, const struct route_broker *b, int64_t position)
 {
-    struct remoting_out request;
     struct json_doc *facts;
     struct err err;
-    remoting_request(&request, REMOTING_JSON, MESSAGE_FACTS, 0, false);
+    struct remoting_out request = request_of(MESSAGE_FACTS);
     remoting_put_i64(&request, "position", position);
     int rc = site_group_json(q->site, b, &request, &facts, &err);
     if (rc == ERR_UNSUPPORTED)
@@ -63,8 +62,7 @@ static struct json_doc *ask_facts(struct inquiry *q, const struct route_broker *
 static void add_copy(struct inquiry *q, struct route_broker *b, const struct json *facts)
 {
     static const char *const fields[] = {"topic", "queueId", "queueOffset", "index", "term"};
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, MESSAGE_RECENT, 0, false);
+    struct remoting_out request = request_of(MESSAGE_RECENT);
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++)
         remoting_put_str(&request, fields[i], json_get_str(facts, fields[i]));
     struct json_doc *docs[ROUTE_REPLICAS_MAX];
@@ -155,9 +153,8 @@ static void find_by_position(struct inquiry *q, const char *id)
 
 static int find_in_any_topic(struct inquiry *q, const char *id, struct err *err)
 {
-    struct remoting_out request;
     struct json_doc *doc;
-    remoting_request(&request, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
+    struct remoting_out request = request_of(GET_ALL_TOPIC_LIST_FROM_NAMESERVER);
     int rc = site_namesrv_json(q->site, &request, &doc, err);
     if (rc == 0 && json_count(json_get(json_root(doc), "topicList")) > TOPICS_MAX)
         rc = err_set(err, ERR_INVALID,

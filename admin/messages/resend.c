@@ -68,7 +68,7 @@ lmq_queue resend_choose_queue(const struct route *route, const struct static_map
 void resend_once(struct remoting_out *q, struct send_header header)
 {
     header.sys_flag |= MESSAGE_ONCE | MESSAGE_AGAIN | MESSAGE_BY_BODY;
-    remoting_request(q, REMOTING_JSON, header.is_batch ? SEND_BATCH_MESSAGE : SEND_MESSAGE_V2, 0, false);
+    *q = request_of(header.is_batch ? SEND_BATCH_MESSAGE : SEND_MESSAGE_V2);
     send_header_put(q, &header);
     remoting_put_bool(q, FIELD_LOGICAL, true);
 }
@@ -76,8 +76,7 @@ void resend_once(struct remoting_out *q, struct send_header header)
 void resend_directly(struct remoting_out *q, struct str offset_id, struct str topic, struct str group,
                      struct str client)
 {
-    remoting_request(q, REMOTING_JSON, CONSUME_MESSAGE_DIRECTLY, 0, false);
-    remoting_put_str(q, "consumerGroup", group);
+    *q = request_with(CONSUME_MESSAGE_DIRECTLY, "consumerGroup", group);
     remoting_put_str(q, "clientId", client);
     remoting_put_str(q, "msgId", offset_id);
     remoting_put_str(q, "topic", topic);
@@ -123,13 +122,9 @@ int letters_skip_resent(const struct letters *l, struct scan_queue *q, struct er
 static int move_bookmark(const struct letters *l, const struct scan_queue *q, struct err *err)
 {
     struct remoting_out request;
-    struct answer answer;
     wire_about_queue(&request, UPDATE_CONSUMER_OFFSET, TOOLS_GROUP, l->topic, q->id);
     remoting_put_i64(&request, "commitOffset", q->from);
-    int rc = site_ask_group(l->scan.site, q->broker, &request, STR(""), &answer, err);
-    if (rc == 0)
-        answer_release(&answer);
-    return rc;
+    return site_ask_group(l->scan.site, q->broker, &request, STR(""), NULL, err);
 }
 
 int letters_walk(struct letters *l, struct scan_queue *q, bool remembers, scan_visit *visit, void *arg,

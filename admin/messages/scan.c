@@ -92,9 +92,7 @@ static int by_id(const void *left, const void *right)
 
 static void add_group(struct scan *s, const struct route_broker *b)
 {
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_TOPIC_STATS_INFO, 0, false);
-    remoting_put_str(&request, "topic", str_of(s->filter.topic));
+    struct remoting_out request = request_with(GET_TOPIC_STATS_INFO, "topic", str_of(s->filter.topic));
     struct json_doc *doc;
     struct err why;
     uint32_t first = s->count;
@@ -113,7 +111,7 @@ static void add_group(struct scan *s, const struct route_broker *b)
 int scan_open(struct scan *s, struct site site, const struct scan_filter *filter, struct err *err)
 {
     *s = (struct scan){.site = site, .filter = *filter};
-    int rc = ask_route(site.asker, site.namesrv, filter->topic, &s->route, err);
+    int rc = site_route(site, filter->topic, &s->route, err);
     for (uint32_t i = 0; rc == 0 && i < s->route->broker_count; i++)
         if (!filter->broker || strcmp(filter->broker, s->route->brokers[i].name) == 0)
             add_group(s, &s->route->brokers[i]);

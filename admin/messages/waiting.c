@@ -4,16 +4,13 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
-#include "admin/operations.h"
-
 int waiting_list(struct site site, const struct route_broker *group, const char *topic, waiting_visit *visit,
                  void *arg, struct err *err)
 {
     int rc = 0;
     for (int64_t due_ms = 0, position = 0; rc == 0 && due_ms >= 0;) {
-        struct remoting_out q;
         struct json_doc *page;
-        remoting_request(&q, REMOTING_JSON, PARKED_LIST, 0, false);
+        struct remoting_out q = request_of(PARKED_LIST);
         remoting_put_i64(&q, "dueMs", due_ms);
         remoting_put_i64(&q, "position", position);
         rc = site_group_json(site, group, &q, &page, err);

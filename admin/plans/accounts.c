@@ -177,9 +177,7 @@ static int tell(struct plan *p, struct step *s, struct remoting_out *q, struct b
 static int read_user(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, AUTH_LIST_USER, 0, false);
-    remoting_put_str(&q, "filter", name_of(s));
+    struct remoting_out q = request_with(AUTH_LIST_USER, "filter", name_of(s));
     struct json_doc *doc;
     int rc = ask_list(p, s->broker, &q, &doc, err);
     for (const struct json *user = doc ? json_root(doc)->first : NULL; user; user = user->next)
@@ -214,21 +212,11 @@ static int write_user(struct plan *p, struct step *s, uint32_t count, struct err
     (void)count;
     bool creates = !s->before && share_names_has(&s->named, FIELD_DEFINITION);
     int32_t code = !s->after ? AUTH_DELETE_USER : creates ? AUTH_CREATE_USER : AUTH_UPDATE_USER;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(&q, "username", name_of(s));
+    struct remoting_out q = request_with(code, "username", name_of(s));
     struct bld body = bld_of(VALUE_MAX_BYTES);
     if (s->after)
         write_user_body(&body, s);
     return tell(p, s, &q, &body, err);
-}
-
-static bool is_super(const char *value)
-{
-    struct json_doc *doc = value_parse(value);
-    bool is = str_is(json_get_str(json_root(doc), "userType"), "Super");
-    json_free(doc);
-    return is;
 }
 
 static void weigh_user(struct plan *p, struct step *s)
@@ -239,7 +227,7 @@ static void weigh_user(struct plan *p, struct step *s)
         plan_warn(p, "passwordReplaced");
     if (s->before && !s->after)
         plan_warn(p, "rulesDeleted");
-    if (is_super(s->after) && !is_super(s->before))
+    if (value_member_is(s->after, "userType", "Super") && !value_member_is(s->before, "userType", "Super"))
         plan_warn(p, "becomesSuper");
 }
 
@@ -350,14 +338,12 @@ static const struct json *find_item(const struct json *list, const char *key, st
 
 static int read_rules(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, AUTH_LIST_ACL, 0, false);
-    remoting_put_str(&q, "subjectFilter", str_of(run->subject));
+    struct remoting_out q = request_with(AUTH_LIST_ACL, "subjectFilter", str_of(run->subject));
     if (count == 1)
         remoting_put_str(&q, "resourceFilter", key_of(run).resource);
     struct json_doc *doc;
     int rc = ask_list(p, run->broker, &q, &doc, err);
-    const struct json *acl = find_item(doc ? json_root(doc) : NULL, "subject", str_of(run->subject));
+    const struct json *acl = find_item(json_root(doc), "subject", str_of(run->subject));
     for (struct step *s = run; s < run + count && rc == 0; s++) {
         struct rule_key key = key_of(s);
         const struct json *policy = find_item(json_get(acl, "policies"), "policyType", key.policy);
@@ -395,8 +381,7 @@ static int write_rules(struct plan *p, struct step *run, uint32_t count, struct 
         if (!s->after || !str_eq(key_of(s).policy, key.policy))
             return ERR_UNSUPPORTED;
     int32_t code = json_get_bool(p->args, "updates", false) ? AUTH_UPDATE_ACL : AUTH_CREATE_ACL;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, run->after ? code : AUTH_DELETE_ACL, 0, false);
+    struct remoting_out q = request_of(run->after ? code : AUTH_DELETE_ACL);
     remoting_put_str(&q, "subject", str_of(run->subject));
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     if (run->after) {
@@ -447,8 +432,7 @@ static int gather_rules(struct plan *p, const char *broker, const struct json *a
 
 static int gather_list(struct plan *p, const char *broker, int32_t code, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     struct json_doc *doc;
     int rc = ask_list(p, broker, &q, &doc, err);
     for (const struct json *row = doc ? json_root(doc)->first : NULL; row && rc == 0; row = row->next)

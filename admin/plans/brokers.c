@@ -26,8 +26,7 @@ static int add_step(struct plan *p, const struct step_kind *kind, struct err *er
 
 static int ask_status(struct plan *p, const char *broker, struct replica_status *out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
+    struct remoting_out q = request_of(RAFT_STATUS);
     int rc = plan_ask_json(p, broker, &q, STR(""), &out->doc, err);
     replica_status_read(out->doc, out);
     if (rc == ERR_UNSUPPORTED)
@@ -57,8 +56,7 @@ static int write_leader(struct plan *p, struct step *s, uint32_t count, struct e
     int number = -1;
     if (s->after ? sscanf(s->after, "\"n%10d\"", &number) != 1 || number < 0 : !p->context.target)
         return err_set(err, ERR_INVALID, "the new leader must be one of n0, n1, ...");
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_TRANSFER, 0, false);
+    struct remoting_out q = request_of(RAFT_TRANSFER);
     remoting_put_i64(&q, "to", number);
     int rc =
         s->after && value_equal(s->before, s->after) ? 0 : plan_tell(p, s->broker, &q, STR(""), NULL, err);
@@ -125,13 +123,12 @@ int preview_hand_over(struct plan *p, struct err *err)
 int brokers_ask_setting(struct plan *p, const char *broker, const char *name, char value[BROKER_SETTING_SIZE],
                         struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_CONFIG);
     struct answer answer;
     struct json_doc *doc = NULL;
     int rc = plan_ask(p, broker, &q, STR(""), &answer, err);
     rc = rc != 0 ? rc : site_parse_settings(&answer, &doc, err);
-    str_copy(json_get_str(doc ? json_root(doc) : NULL, name), value, BROKER_SETTING_SIZE);
+    str_copy(json_get_str(json_root(doc), name), value, BROKER_SETTING_SIZE);
     json_free(doc);
     return rc;
 }
@@ -173,8 +170,7 @@ static int write_setting(struct plan *p, struct step *s, uint32_t count, struct 
     struct json_doc *after = value_parse(s->after);
     struct bld line = bld_of(PLAN_TEXT_MAX_BYTES);
     brokers_write_setting(&line, str_of(setting_of(s)), json_str(json_root(after)));
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_BROKER_CONFIG, 0, false);
+    struct remoting_out q = request_of(UPDATE_BROKER_CONFIG);
     int rc = plan_tell(p, s->broker, &q, value_text(&line), NULL, err);
     bld_drop(&line);
     json_free(after);

@@ -44,8 +44,7 @@ bool definitions_is_users_group(struct str name)
 int definitions_gather_topics(struct plan *p, const char *broker, struct err *err)
 {
     struct json_doc *system, *all = NULL;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_SYSTEM_TOPIC_LIST_FROM_BROKER, 0, false);
+    struct remoting_out q = request_of(GET_SYSTEM_TOPIC_LIST_FROM_BROKER);
     int rc = plan_ask_json(p, broker, &q, STR(""), &system, err);
     rc = rc != 0 ? rc : plan_ask_list(p, broker, GET_ALL_TOPIC_CONFIG, &all, err);
     for (const struct json *t = site_first(all, "topicConfigTable"); t; t = t->next)

@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include "admin/lags.h"
-#include "admin/operations.h"
 #include "common/json/json_put.h"
 #include "common/protocol/reserve_time.h"
 
@@ -60,8 +59,7 @@ static int ask_batch(struct plan *p, const char *broker, struct deletion *list, 
 {
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     write_questions(&body, list, count);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, PREVIEW_DELETION, 0, false);
+    struct remoting_out q = request_of(PREVIEW_DELETION);
     struct json_doc *doc;
     int rc = plan_ask_json(p, broker, &q, value_text(&body), &doc, err);
     uint32_t rows = 0;
@@ -83,10 +81,9 @@ void deletion_assume(struct deletion *d, int64_t stored)
 
 static int estimate(struct plan *p, const char *broker, struct deletion *d, struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *doc;
-    int rc =
-        plan_ask_json(p, broker, request_about_topic(&q, GET_TOPIC_STATS_INFO, d->topic), STR(""), &doc, err);
+    struct remoting_out q = request_with(GET_TOPIC_STATS_INFO, "topic", d->topic);
+    int rc = plan_ask_json(p, broker, &q, STR(""), &doc, err);
     if (rc != 0 && rc != ERR_NO_ROUTE)
         return rc;
     uint64_t sum = 0;

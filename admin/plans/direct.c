@@ -150,7 +150,8 @@ static int load_route(const struct plan *p, const char *topic, struct route **ou
     struct site site = p->context.site;
     struct addresses broker = {.count = 1};
     str_copy(str_of(p->context.target->replicas[0].address), broker.at[0], sizeof broker.at[0]);
-    return ask_route(site.asker, site.namesrv->count > 0 ? site.namesrv : &broker, topic, out, err);
+    return site_route((struct site){site.asker, site.namesrv->count > 0 ? site.namesrv : &broker}, topic, out,
+                      err);
 }
 
 /* Scripts create topics with these attributes, and repeat the command for a new broker group. */
@@ -267,8 +268,7 @@ int preview_direct_perm(struct plan *p, struct err *err)
 
 static int write_topic_list(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_TOPIC_LIST, 0, false);
+    struct remoting_out q = request_of(UPDATE_AND_CREATE_TOPIC_LIST);
     if (json_get_bool(p->args, "discard", false))
         remoting_put_bool(&q, "discard", true);
     topics_announce_share(p, run, &q);
@@ -334,8 +334,7 @@ static int write_group_list(struct plan *p, struct step *run, uint32_t count, st
 {
     (void)run;
     (void)count;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST, 0, false);
+    struct remoting_out q = request_of(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST);
     return send_list(p, &q, "groupConfigList", err);
 }
 
@@ -385,13 +384,8 @@ int preview_direct_delete_group(struct plan *p, struct err *err)
 static int write_mode(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, SET_MESSAGE_REQUEST_MODE, 0, false);
-    struct answer answer;
-    int rc = site_ask_group(p->context.site, p->context.target, &q, str_of(s->after), &answer, err);
-    if (rc == 0)
-        answer_release(&answer);
-    return rc;
+    struct remoting_out q = request_of(SET_MESSAGE_REQUEST_MODE);
+    return site_ask_group(p->context.site, p->context.target, &q, str_of(s->after), NULL, err);
 }
 
 int preview_direct_mode(struct plan *p, struct err *err)

@@ -70,11 +70,10 @@ static int ask_source(struct equalization *e, struct err *err)
 /* Returns why the member cannot be given this reserve.time, or NULL. */
 static const char *retention_obstacle(struct equalization *e, const struct equalize_change *c)
 {
-    struct remoting_out q;
     struct runtime_info info;
     struct err ignored;
     char member[ROUTE_NAME_MAX];
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_RUNTIME_INFO);
     (void)str_copy(c->member, member, sizeof member);
     if (!share_names_has(&e->answering, member)) {
         if (plan_ask_json(e->plan, member, &q, STR(""), &info.doc, &ignored) != 0)

@@ -191,8 +191,7 @@ static int read_batch(struct site site, const struct route_broker *source, struc
 {
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     write_names(&body, run, count);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, CATALOGUE_SHARE, 0, false);
+    struct remoting_out q = request_of(CATALOGUE_SHARE);
     remoting_put_bool(&q, "dryRun", true);
     remoting_put_str(&q, "member", str_of(run->broker));
     struct answer answer;

@@ -35,8 +35,7 @@ static bool is_ours(struct plan *p, const char *broker, int *rc, struct err *err
     *rc = 0;
     if (members_find(p->context.members, str_of(broker)))
         return true;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_CLUSTER_INFO, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_CLUSTER_INFO);
     int answered = plan_ask(p, broker, &q, STR(""), NULL, err);
     *rc = answered == ERR_TIMEOUT || answered == ERR_CLOSED ? answered : 0;
     return answered == 0 || answered == ERR_NOT_LEADER;
@@ -44,9 +43,7 @@ static bool is_ours(struct plan *p, const char *broker, int *rc, struct err *err
 
 static int read_one_group(struct plan *p, struct step *s, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_SUBSCRIPTIONGROUP_CONFIG, 0, false);
-    remoting_put_str(&q, "group", str_of(s->group));
+    struct remoting_out q = request_with(GET_SUBSCRIPTIONGROUP_CONFIG, "group", str_of(s->group));
     struct json_doc *doc;
     int rc = plan_ask_json(p, s->broker, &q, STR(""), &doc, err);
     if (rc == 0)
@@ -141,10 +138,8 @@ static void write_config(struct bld *body, const struct plan *p, const struct st
 /* Sends these steps in one request. They all delete their groups, or none does. */
 static int send_list(struct plan *p, struct step *run, uint32_t count, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON,
-                     run->after ? UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST : DELETE_SUBSCRIPTION_GROUP_LIST,
-                     0, false);
+    struct remoting_out q =
+        request_of(run->after ? UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST : DELETE_SUBSCRIPTION_GROUP_LIST);
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);
     bld_fmt(&body, "{\"cleanOffset\":%s,\"%s\":[", p->drops_offsets ? "true" : "false",
             run->after ? "groupConfigList" : "groupNameList");

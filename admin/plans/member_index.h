@@ -11,6 +11,9 @@ struct member_index {
     size_t count;
 };
 
+/* Orders two `const struct json *` by their names, for qsort. */
+int member_compare(const void *x, const void *y);
+
 /* `first` is the object's first member, or NULL. */
 struct member_index member_index_of(const struct json *first);
 /* Returns NULL if no member has this name. */

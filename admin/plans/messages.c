@@ -102,7 +102,7 @@ static const struct step_kind new_message = {.name = "message", .write = write_n
 static int choose_queue(struct plan *p, const char *topic, int64_t queue_id, struct err *err)
 {
     struct route *route;
-    int rc = ask_route(p->context.site.asker, p->context.site.namesrv, topic, &route, err);
+    int rc = site_route(p->context.site, topic, &route, err);
     if (rc != 0)
         return rc;
     struct static_layout layout;

@@ -13,8 +13,7 @@
 
 static void begin_request(struct remoting_out *q, struct str group, struct str topic, bool dry_run)
 {
-    remoting_request(q, REMOTING_JSON, MOVE_OFFSETS, 0, false);
-    remoting_put_str(q, "group", group);
+    *q = request_with(MOVE_OFFSETS, "group", group);
     remoting_put_str(q, "topic", topic);
     remoting_put_bool(q, "dryRun", dry_run);
 }
@@ -22,7 +21,7 @@ static void begin_request(struct remoting_out *q, struct str group, struct str t
 /* `answer` may be NULL. */
 static const struct json *first_row(struct plan *p, const struct json_doc *answer)
 {
-    const struct json *root = answer ? json_root(answer) : NULL, *rows = json_get(root, "queues");
+    const struct json *root = json_root(answer), *rows = json_get(root, "queues");
     if (json_get_bool(root, "online", false))
         plan_warn(p, "clientsOnline");
     return rows ? rows->first : NULL;
@@ -56,11 +55,6 @@ static struct str list_offsets(struct bld *body, const struct step *run, uint32_
 
 /* ---- the kind ---- */
 
-static int64_t greater(int64_t a, int64_t b)
-{
-    return a > b ? a : b;
-}
-
 static void weigh_offset(struct plan *p, struct step *s)
 {
     int64_t before = value_number(s->before), after = value_number(s->after);
@@ -71,9 +65,9 @@ static void weigh_offset(struct plan *p, struct step *s)
         return;
     if (before < s->min || after < s->min)
         plan_warn(p, "outsideKept");
-    int64_t forward = greater(after, s->min) - greater(before > s->max ? greater(s->max, 0) : before, s->min);
-    s->skipped = greater(forward, 0);
-    s->repeated = greater(-forward, 0);
+    int64_t forward = MAX(after, s->min) - MAX(before > s->max ? MAX(s->max, 0) : before, s->min);
+    s->skipped = MAX(forward, 0);
+    s->repeated = MAX(-forward, 0);
 }
 
 /* If offsets are still to be written, as in the preview of an undo, the group's consumers may stand in the way. */
@@ -279,7 +273,7 @@ static int add_groups(struct plan *p, const struct move *m, struct err *err)
     char topic[PLAN_NAME_MAX + 1];
     str_copy(m->topic, topic, sizeof topic);
     struct route *r = NULL;
-    int rc = ask_route(p->context.site.asker, p->context.site.namesrv, topic, &r, err);
+    int rc = site_route(p->context.site, topic, &r, err);
     bool found = false;
     for (uint32_t i = 0; rc == 0 && i < r->broker_count; i++) {
         const struct route_broker *b = &r->brokers[i];
@@ -319,9 +313,7 @@ static int load_queues(struct plan *p, struct str group, struct lags *out, struc
     for (uint32_t i = 0; i < p->cluster->broker_count && rc == 0; i++) {
         if (!plan_selects_broker(p, &p->cluster->brokers[i]))
             continue;
-        struct remoting_out q;
-        remoting_request(&q, REMOTING_JSON, GET_CONSUME_STATS, 0, false);
-        remoting_put_str(&q, "consumerGroup", group);
+        struct remoting_out q = request_with(GET_CONSUME_STATS, "consumerGroup", group);
         struct json_doc *doc;
         rc = plan_ask_json(p, p->cluster->brokers[i].name, &q, STR(""), &doc, err);
         if (rc == 0)
@@ -410,11 +402,11 @@ int preview_skip_message(struct plan *p, struct err *err)
         return rc;
     struct step *s = p->steps;
     int64_t at = value_number(s->before);
-    if (at < 0 || greater(at, s->min) >= s->max)
+    if (at < 0 || MAX(at, s->min) >= s->max)
         return err_set(err, ERR_INVALID, "group %s stands before no message in this queue", s->group);
     if (json_get_i64(p->args, "offset", at) != at)
         return err_set(err, ERR_INVALID, "group %s has gone on to offset %lld", s->group, (long long)at);
-    value_set_number(&s->after, greater(at, s->min) + 1);
+    value_set_number(&s->after, MAX(at, s->min) + 1);
     return 0;
 }
 

@@ -503,9 +503,7 @@ int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, st
     struct answer answer;
     *out = NULL;
     int rc = plan_ask(p, broker, q, body, &answer, err);
-    rc = rc != 0 ? rc : json_parse(answer_body(&answer), SITE_NODES_MAX, out, err);
-    answer_release(&answer);
-    return rc;
+    return rc != 0 ? rc : site_parse(&answer, out, err);
 }
 
 struct list_source {

@@ -97,9 +97,7 @@ int quotas_change(struct step *s, const struct json *settings, struct err *err)
 static int ask_quotas(struct plan *p, const char *broker, const char *subject, struct json_doc **out,
                       struct err *err)
 {
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_QUOTAS, 0, false);
-    remoting_put_str(&request, "subject", str_of(subject));
+    struct remoting_out request = request_with(GET_QUOTAS, "subject", str_of(subject));
     int rc = plan_ask_json(p, broker, &request, STR(""), out, err);
     return rc == ERR_UNSUPPORTED ? err_set(err, rc, "%s runs a version without quotas", broker) : rc;
 }
@@ -123,9 +121,7 @@ static int write_quota(struct plan *p, struct step *s, uint32_t count, struct er
     (void)count;
     int64_t limits[QUOTA_LIMITS];
     parse_limits(s->after, limits);
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, UPDATE_QUOTA, 0, false);
-    remoting_put_str(&request, "subject", str_of(s->subject));
+    struct remoting_out request = request_with(UPDATE_QUOTA, "subject", str_of(s->subject));
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
         remoting_put_i64(&request, model_quota_name(i), limits[i]);
     return plan_tell(p, s->broker, &request, STR(""), NULL, err);

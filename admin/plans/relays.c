@@ -44,8 +44,7 @@ static int read_order(const struct plan *p, const char *action, struct order *ou
 static int read_relay(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, DRAIN_LIST, 0, false);
+    struct remoting_out q = request_of(DRAIN_LIST);
     struct json_doc *doc;
     int rc = plan_ask_json(p, s->broker, &q, STR(""), &doc, err);
     for (const struct json *relay = doc ? json_root(doc)->first : NULL; relay; relay = relay->next)
@@ -92,9 +91,7 @@ static int preview(struct plan *p, const struct relay_kind *k, struct err *err)
     struct route *route = NULL;
     struct drain_views views = {0};
     int rc = read_order(p, k->action, &order, err);
-    rc = rc != 0 ? rc
-                 : ask_route(site.asker, site.namesrv, k == &starting ? order.o.source : order.o.target,
-                             &route, err);
+    rc = rc != 0 ? rc : site_route(site, k == &starting ? order.o.source : order.o.target, &route, err);
     rc = rc != 0 ? rc : drain_change(site, route, &order.o, &views, err);
     for (uint32_t i = 0; i < views.count; i++)
         add_step(p, k, &views.at[i]);

@@ -6,7 +6,7 @@
 
 static struct remoting_out *about_queue(struct remoting_out *q, int32_t code, const struct step *s)
 {
-    request_about_topic(q, code, str_of(s->topic));
+    *q = request_with(code, "topic", str_of(s->topic));
     remoting_put_i64(q, "queueId", s->queue_id);
     request_physical(q);
     return q;
@@ -78,8 +78,7 @@ int stock_offsets_plan(struct plan *p, const struct move *m, struct step *s, str
 /* A running consumer writes its own offset back within seconds, unless the broker overrules it. */
 int stock_offsets_check(struct plan *p, const struct step *s, bool *online, struct err *err)
 {
-    struct remoting_out q;
-    request_about_group(&q, GET_CONSUMER_CONNECTION_LIST, str_of(s->group));
+    struct remoting_out q = request_with(GET_CONSUMER_CONNECTION_LIST, "consumerGroup", str_of(s->group));
     int rc = plan_ask(p, s->broker, &q, STR(""), NULL, err);
     *online = rc == 0;
     if (rc != 0)

@@ -49,7 +49,7 @@ static int ask_resize(struct plan *p, const struct step *s, struct resize_order 
 {
     struct site site = p->context.site;
     struct route *route = NULL;
-    int rc = ask_route(site.asker, site.namesrv, s->topic, &route, err);
+    int rc = site_route(site, s->topic, &route, err);
     if (rc != 0 && !p->context.target)
         return rc;
     order.broker_count = rc == 0 ? route->broker_count + fields_count_absent_holders(p, s) : 0;
@@ -91,7 +91,7 @@ static bool extends_ordered_topic(struct plan *p, const struct step *s)
     struct site site = p->context.site;
     struct route *route = NULL;
     struct err ignored; /* A warning must not make the change fail. */
-    if (site.namesrv->count == 0 || ask_route(site.asker, site.namesrv, s->topic, &route, &ignored) != 0)
+    if (site.namesrv->count == 0 || site_route(site, s->topic, &route, &ignored) != 0)
         return false;
     struct resize_order doubled = {.topic = s->topic, .becomes_ordered = is_ordered(s->after)};
     struct resize_view view = {0};
@@ -118,8 +118,7 @@ static bool shifts_sends(const struct plan *p, const struct step *s)
     struct err ignored;
     bool is_alone = p->context.target ? !p->context.target->name[0] : json_get_str(p->args, "broker").len > 0;
     bool shifts = is_alone && p->count < PLAN_LISTED_MIN && site.namesrv->count > 0 &&
-                  effects_of(p, s) & EFFECT_MOVES_KEYS &&
-                  ask_route(site.asker, site.namesrv, s->topic, &route, &ignored) == 0 &&
+                  effects_of(p, s) & EFFECT_MOVES_KEYS && site_route(site, s->topic, &route, &ignored) == 0 &&
                   route->broker_count > 1;
     free(route);
     return shifts;

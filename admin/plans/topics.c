@@ -157,9 +157,9 @@ static int read_topics(struct plan *p, struct step *run, uint32_t count, struct 
             return rc;
     }
     for (struct step *s = run; s < run + count; s++) {
-        struct remoting_out q;
         struct json_doc *doc;
-        remoting_put_bool(request_about_topic(&q, GET_TOPIC_CONFIG, str_of(s->topic)), FIELD_LOGICAL, true);
+        struct remoting_out q = request_with(GET_TOPIC_CONFIG, "topic", str_of(s->topic));
+        remoting_put_bool(&q, FIELD_LOGICAL, true);
         int rc = plan_ask_json(p, s->broker, &q, STR(""), &doc, err);
         if (plan_goes_on_without(p, rc)) {
             s->is_before_unknown = true;
@@ -180,7 +180,7 @@ static bool is_new_to_nameservers(struct site site, const char *topic)
 {
     struct route *route = NULL;
     struct err ignored;
-    int rc = site.namesrv->count > 0 ? ask_route(site.asker, site.namesrv, topic, &route, &ignored) : 0;
+    int rc = site.namesrv->count > 0 ? site_route(site, topic, &route, &ignored) : 0;
     free(route);
     return rc == ERR_NO_ROUTE;
 }
@@ -288,7 +288,7 @@ static bool closes_everywhere(const struct plan *p, const struct step *s)
         return false;
     struct route *route;
     struct err ignored;
-    if (ask_route(p->context.site.asker, p->context.site.namesrv, s->topic, &route, &ignored) != 0)
+    if (site_route(p->context.site, s->topic, &route, &ignored) != 0)
         return true;
     bool does = true;
     for (const struct route_broker *b = route->brokers; b < route->brokers + route->broker_count; b++)
@@ -312,8 +312,8 @@ static int put_topic(struct plan *p, const struct step *s, struct err *err)
     int64_t physical_queues = TOPIC_QUEUES_DEFAULT;
     if (topics_static_queues(s->after) > 0) {
         struct json_doc *doc;
-        int rc = plan_ask_json(p, s->broker, request_about_topic(&q, GET_TOPIC_CONFIG, str_of(s->topic)),
-                               STR(""), &doc, err);
+        q = request_with(GET_TOPIC_CONFIG, "topic", str_of(s->topic));
+        int rc = plan_ask_json(p, s->broker, &q, STR(""), &doc, err);
         if (rc != 0)
             return rc;
         physical_queues = json_get_i64(json_root(doc), "writeQueueNums", 0);
@@ -377,8 +377,7 @@ static void write_config(struct jw *w, const struct step *s)
 
 int topics_delete_route(struct site site, const char *topic, const char *cluster, struct err *err)
 {
-    struct remoting_out q;
-    request_about_topic(&q, DELETE_TOPIC_IN_NAMESRV, str_of(topic));
+    struct remoting_out q = request_with(DELETE_TOPIC_IN_NAMESRV, "topic", str_of(topic));
     if (cluster)
         remoting_put_str(&q, "clusterName", str_of(cluster));
     int rc = 0;
@@ -422,8 +421,8 @@ static void delete_unused_routes(struct plan *p, const struct step *run, uint32_
 
 static int delete_topic(struct plan *p, const struct step *s, struct err *err)
 {
-    struct remoting_out q;
-    topics_announce_share(p, s, request_about_topic(&q, DELETE_TOPIC_IN_BROKER, str_of(s->topic)));
+    struct remoting_out q = request_with(DELETE_TOPIC_IN_BROKER, "topic", str_of(s->topic));
+    topics_announce_share(p, s, &q);
     int rc = plan_tell(p, s->broker, &q, STR(""), NULL, err);
     if (rc == 0 && !p->context.target)
         delete_unused_routes(p, &(struct step){.broker = s->broker, .topic = s->topic, .result = STEP_DONE},
@@ -466,9 +465,7 @@ static uint32_t write_list(struct bld *body, const struct plan *p, const struct 
 /* One by one, each step would make the broker tell the nameservers all of its topics. */
 static int send_list(struct plan *p, struct step *run, uint32_t count, bool deletes, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, deletes ? DELETE_TOPIC_IN_BROKER_LIST : UPDATE_AND_CREATE_TOPIC_LIST,
-                     0, false);
+    struct remoting_out q = request_of(deletes ? DELETE_TOPIC_IN_BROKER_LIST : UPDATE_AND_CREATE_TOPIC_LIST);
     if (json_get_bool(p->args, "discard", false))
         remoting_put_bool(&q, "discard", true);
     struct bld body = bld_of(PLAN_TEXT_MAX_BYTES);

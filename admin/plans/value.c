@@ -1,18 +1,11 @@
 /* value.c - see value.h. */
 #include "admin/plans/value.h"
 
+#include "admin/plans/member_index.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 
 #define MEMBERS_MAX 1024u /* of one object */
-
-static int compare_keys(const void *x, const void *y)
-{
-    struct str a = (*(const struct json *const *)x)->key, b = (*(const struct json *const *)y)->key;
-    size_t shared = a.len < b.len ? a.len : b.len;
-    int order = shared > 0 ? memcmp(a.p, b.p, shared) : 0;
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
 
 /* Returns the new count. A member takes the place of an earlier one with its name. */
 static uint32_t add_members(const struct json **members, uint32_t count, const struct json *object)
@@ -35,7 +28,7 @@ static bool write_sorted(struct jw *w, const struct json *base, const struct jso
         return false;
     const struct json **members = mem_new(most, sizeof members[0]);
     uint32_t count = add_members(members, add_members(members, 0, base), changes);
-    qsort(members, count, sizeof members[0], compare_keys);
+    qsort(members, count, sizeof members[0], member_compare);
     bool fits = true;
     jw_object(w);
     for (uint32_t i = 0; i < count && fits; i++) {
@@ -137,6 +130,14 @@ int64_t value_member(const char *value, const char *key)
     int64_t number = json_get_i64(json_root(doc), key, 0);
     json_free(doc);
     return number;
+}
+
+bool value_member_is(const char *value, const char *key, const char *word)
+{
+    struct json_doc *doc = value_parse(value);
+    bool is = str_is(json_get_str(json_root(doc), key), word);
+    json_free(doc);
+    return is;
 }
 
 bool value_equal(const char *a, const char *b)

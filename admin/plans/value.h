@@ -28,6 +28,7 @@ bool value_add_row(char **settings, const struct model_row *row, struct str text
 
 int64_t value_number(const char *value);                  /* -1: none, or no number */
 int64_t value_member(const char *value, const char *key); /* a number or switch of an object; 0: none */
+bool value_member_is(const char *value, const char *key, const char *word);
 bool value_equal(const char *a, const char *b);
 struct json_doc *value_parse(const char *value); /* never NULL: none is JSON's null. json_free */
 void value_put(struct jw *w, const char *key, const char *value);

@@ -7,8 +7,7 @@
 int inventory_load(struct site site, const struct route_broker *group, enum inventory_scope scope,
                    struct inventory *out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RETIREMENT_STATUS, 0, false);
+    struct remoting_out q = request_of(RETIREMENT_STATUS);
     remoting_put_bool(&q, "all", scope == INVENTORY_ALL);
     *out = (struct inventory){.group = group};
     int rc = site_group_json(site, group, &q, &out->doc, err);

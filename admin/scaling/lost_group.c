@@ -5,7 +5,6 @@
  * So the pause begins before both, and ends when the backlog is consumed and all producers know the new route.
  */
 #include "admin/absent.h"
-#include "admin/operations.h"
 #include "admin/queue_order.h"
 #include "admin/scaling/inventory.h"
 #include "admin/scaling/outlook.h"
@@ -251,9 +250,8 @@ int preview_drop_lost_group(struct plan *p, struct err *err)
 /* The route keeps no queues of a group that was retired, so no keys move with that. */
 static int ask_has_keys(const struct loss *l, struct str topic, bool *has_keys, struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *route;
-    request_about_topic(&q, GET_ROUTEINFO_BY_TOPIC, topic);
+    struct remoting_out q = request_with(GET_ROUTEINFO_BY_TOPIC, "topic", topic);
     int rc = site_namesrv_json(l->plan->context.site, &q, &route, err);
     *has_keys = route && json_get_i64(json_get(json_root(route), "absentQueues"), l->name, 0) > 0;
     json_free(route);

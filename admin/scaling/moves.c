@@ -39,10 +39,9 @@ static int count_recent(struct moves *m, const lmq_queue *queue, const struct js
     int64_t since_ms = (int64_t)clock_wall_ms() - LOAD_WINDOW_MS, end = json_get_i64(stats, "maxOffset", 0);
     if (json_get_i64(stats, "lastUpdateTimestamp", 0) < since_ms)
         return 0;
-    struct remoting_out q;
     struct answer answer;
-    remoting_put_i64(request_about_topic(&q, SEARCH_OFFSET_BY_TIMESTAMP, str_of(queue->topic)), "queueId",
-                     queue->id);
+    struct remoting_out q = request_with(SEARCH_OFFSET_BY_TIMESTAMP, "topic", str_of(queue->topic));
+    remoting_put_i64(&q, "queueId", queue->id);
     remoting_put_i64(&q, "timestamp", since_ms);
     request_physical(&q);
     int rc = plan_ask(m->plan, queue->broker, &q, STR(""), &answer, err);
@@ -56,12 +55,10 @@ static int measure(struct moves *m, const struct moved_topic *t, uint64_t *loads
 {
     int rc = 0;
     for (uint32_t i = 0; i < m->all->count && rc == 0; i++) {
-        struct remoting_out q;
         struct json_doc *doc = NULL;
+        struct remoting_out q = request_with(GET_TOPIC_STATS_INFO, "topic", str_of(t->name));
         if (static_layout_config(&t->layout, i))
-            rc = plan_ask_json(m->plan, m->all->of[i].group->name,
-                               request_about_topic(&q, GET_TOPIC_STATS_INFO, str_of(t->name)), STR(""), &doc,
-                               err);
+            rc = plan_ask_json(m->plan, m->all->of[i].group->name, &q, STR(""), &doc, err);
         for (const struct json *row = site_first(doc, "offsetTable"); row && rc == 0; row = row->next) {
             lmq_queue queue;
             int64_t id =

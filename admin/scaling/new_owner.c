@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "admin/operations.h"
 #include "admin/plans/definitions.h"
 #include "admin/plans/groups.h"
 #include "admin/plans/quotas.h"
@@ -26,27 +25,17 @@ static int tell_json(struct plan *p, const char *broker, struct remoting_out *q,
     return rc;
 }
 
-static struct remoting_out *request_with(struct remoting_out *q, int32_t code, const char *key,
-                                         const char *value)
-{
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    if (key)
-        remoting_put_str(q, key, str_of(value));
-    return q;
-}
-
 static int copy_account(struct plan *p, const struct step *s, const int32_t codes[2], const char *key,
                         struct err *err)
 {
     char source[ROUTE_NAME_MAX];
     struct json_doc *after = value_parse(s->after), *account;
-    struct remoting_out q;
     str_copy(json_str(json_root(after)), source, sizeof source);
     json_free(after);
-    int rc = plan_ask_json(p, source, request_with(&q, codes[0], key, s->subject), STR(""), &account, err);
-    rc = rc != 0
-             ? rc
-             : tell_json(p, s->broker, request_with(&q, codes[1], key, s->subject), json_root(account), err);
+    struct remoting_out q = request_with(codes[0], key, str_of(s->subject));
+    int rc = plan_ask_json(p, source, &q, STR(""), &account, err);
+    q = request_with(codes[1], key, str_of(s->subject));
+    rc = rc != 0 ? rc : tell_json(p, s->broker, &q, json_root(account), err);
     json_free(account);
     return rc;
 }
@@ -76,17 +65,15 @@ static int write_quota(struct plan *p, struct step *s, uint32_t count, struct er
 static int write_mode(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
-    return plan_tell(p, s->broker, request_with(&q, SET_MESSAGE_REQUEST_MODE, NULL, NULL), str_of(s->after),
-                     NULL, err);
+    struct remoting_out q = request_of(SET_MESSAGE_REQUEST_MODE);
+    return plan_tell(p, s->broker, &q, str_of(s->after), NULL, err);
 }
 
 static int write_ban(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
-    remoting_put_str(request_with(&q, UPDATE_AND_GET_GROUP_FORBIDDEN, "group", s->group), "topic",
-                     str_of(s->topic));
+    struct remoting_out q = request_with(UPDATE_AND_GET_GROUP_FORBIDDEN, "group", str_of(s->group));
+    remoting_put_str(&q, "topic", str_of(s->topic));
     remoting_put_bool(&q, "readable", false);
     return plan_tell(p, s->broker, &q, STR(""), NULL, err);
 }
@@ -151,8 +138,8 @@ static struct step *add_copy(struct new_owner *n, const struct inventory *at, co
 static int ask_list(struct new_owner *n, const struct inventory *at, int32_t code, struct json_doc **out,
                     struct err *err)
 {
-    struct remoting_out q;
-    return plan_ask_json(n->plan, at->group->name, request_with(&q, code, NULL, NULL), STR(""), out, err);
+    struct remoting_out q = request_of(code);
+    return plan_ask_json(n->plan, at->group->name, &q, STR(""), out, err);
 }
 
 /* ---- within one catalogue ---- */
@@ -282,10 +269,9 @@ int new_owner_add_groups(struct new_owner *n, const struct inventory *source, st
 
 static int check_secret(struct new_owner *n, const struct inventory *at, const char *user, struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *doc;
-    int rc = plan_ask_json(n->plan, at->group->name, request_with(&q, AUTH_GET_USER, "username", user),
-                           STR(""), &doc, err);
+    struct remoting_out q = request_with(AUTH_GET_USER, "username", str_of(user));
+    int rc = plan_ask_json(n->plan, at->group->name, &q, STR(""), &doc, err);
     if (rc == 0 && json_get_str(json_root(doc), "password").len == 0)
         rc = err_set(
             err, ERR_NO_PERMISSION,

@@ -3,7 +3,6 @@
 
 #include <sys/param.h>
 
-#include "admin/operations.h"
 #include "admin/plans/definitions.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -110,8 +109,8 @@ static bool add_backlogs(struct outlook *o, const struct inventories *all, const
 static int ask_readers(struct outlook *o, const struct inventory *at, struct str topic, bool only_unread,
                        struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_put_bool(request_about_topic(&q, GET_READERS, topic), "onlyUnread", only_unread);
+    struct remoting_out q = request_with(GET_READERS, "topic", topic);
+    remoting_put_bool(&q, "onlyUnread", only_unread);
     return plan_ask_json(o->plan, at->group->name, &q, STR(""), out, err);
 }
 
@@ -248,9 +247,8 @@ int outlook_add_parked(struct outlook *o, const struct inventory *at, const stru
     struct parked *sums = mem_new(count, sizeof *sums);
     int rc = 0;
     for (int64_t due_ms = 0, position = 0; due_ms >= 0 && count > 0;) {
-        struct remoting_out q;
         struct json_doc *page;
-        remoting_request(&q, REMOTING_JSON, PARKED_LIST, 0, false);
+        struct remoting_out q = request_of(PARKED_LIST);
         remoting_put_i64(&q, "dueMs", due_ms);
         remoting_put_i64(&q, "position", position);
         rc = plan_ask_json(o->plan, at->group->name, &q, STR(""), &page, err);

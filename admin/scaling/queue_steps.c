@@ -52,16 +52,13 @@ static int send_wish(struct plan *p, const struct static_layout *l, struct stati
     for (const struct json *a = own ? NULL : json_first(model, "attributes"); a; a = a->next)
         bld_fmt(&attributes, "%s+%.*s=%.*s", attributes.b ? "," : "", (int)a->key.len, a->key.p,
                 (int)a->text.len, a->text.p);
-    struct remoting_out q;
-    request_about_topic(&q, UPDATE_AND_CREATE_STATIC_TOPIC, str_of(wish->topic));
+    struct remoting_out q = request_with(UPDATE_AND_CREATE_STATIC_TOPIC, "topic", str_of(wish->topic));
     remoting_put_i64(&q, "perm", own ? config.perm : config.perm | PERM_WRITE);
     remoting_put_i64(&q, "topicSysFlag", config.sys_flag);
     remoting_put_bool(&q, "order", config.order);
     remoting_put_str(&q, "attributes", value_text(&attributes));
     struct buf *body = static_mapping_text(wish);
-    struct answer answer;
-    int rc = plan_ask(p, wish->broker, &q, buf_str(body), &answer, err);
-    answer_release(&answer);
+    int rc = plan_ask(p, wish->broker, &q, buf_str(body), NULL, err);
     buf_unref(body);
     bld_drop(&attributes);
     static_mapping_release(wish);

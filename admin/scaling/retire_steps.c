@@ -14,10 +14,7 @@
 /* These requests do no harm twice, so another replica may be tried. */
 static int tell(struct plan *p, const char *broker, struct remoting_out *q, struct err *err)
 {
-    struct answer answer;
-    int rc = plan_ask(p, broker, q, STR(""), &answer, err);
-    answer_release(&answer);
-    return rc;
+    return plan_ask(p, broker, q, STR(""), NULL, err);
 }
 
 /* ---- the phase ---- */
@@ -26,9 +23,7 @@ static int write_phase(struct plan *p, struct step *s, uint32_t count, struct er
 {
     (void)count;
     struct json_doc *from = value_parse(s->before), *to = value_parse(s->after);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RETIREMENT_CHANGE, 0, false);
-    remoting_put_str(&q, "from", json_str(json_root(from)));
+    struct remoting_out q = request_with(RETIREMENT_CHANGE, "from", json_str(json_root(from)));
     remoting_put_str(&q, "to", json_str(json_root(to)));
     /* The group tells the other members first. */
     asker_wait_for(p->context.site.asker, CATALOGUE_WAIT_MS);
@@ -53,10 +48,9 @@ void retire_add_phase(struct plan *p, const char *broker, enum retirement_phase 
 static int change_topic(struct plan *p, const struct step *s, uint32_t perm_mask, const char *attributes,
                         struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *doc;
-    int rc = plan_ask_json(p, s->broker, request_about_topic(&q, GET_TOPIC_CONFIG, str_of(s->topic)), STR(""),
-                           &doc, err);
+    struct remoting_out q = request_with(GET_TOPIC_CONFIG, "topic", str_of(s->topic));
+    int rc = plan_ask_json(p, s->broker, &q, STR(""), &doc, err);
     if (rc != 0)
         return rc;
     struct topic_config config = topic_config_of(json_root(doc), 0);
@@ -190,10 +184,9 @@ void retire_add_drain_check(struct plan *p, const char *lost, struct str topic, 
 static int write_release(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
     struct static_layout l;
-    remoting_put_str(request_about_topic(&q, STATIC_RELEASE, str_of(s->topic)), "brokerName",
-                     str_of(s->broker));
+    struct remoting_out q = request_with(STATIC_RELEASE, "topic", str_of(s->topic));
+    remoting_put_str(&q, "brokerName", str_of(s->broker));
     int rc = static_layout_load(p->context.site, p->cluster, s->topic, &l, err);
     rc = rc != 0 ? rc : tell(p, s->broker, &q, err);
     for (uint32_t i = 0; i < l.group_count && rc == 0; i++)
@@ -201,9 +194,8 @@ static int write_release(struct plan *p, struct step *s, uint32_t count, struct 
             strcmp(p->cluster->brokers[i].name, s->broker) != 0)
             rc = tell(p, p->cluster->brokers[i].name, &q, err);
     static_layout_release(&l);
-    return rc != 0
-               ? rc
-               : tell(p, s->broker, request_about_topic(&q, DELETE_TOPIC_IN_BROKER, str_of(s->topic)), err);
+    q = request_with(DELETE_TOPIC_IN_BROKER, "topic", str_of(s->topic));
+    return rc != 0 ? rc : tell(p, s->broker, &q, err);
 }
 
 void retire_add_release(struct plan *p, const char *broker, struct str topic)
@@ -215,10 +207,9 @@ void retire_add_release(struct plan *p, const char *broker, struct str topic)
 static int write_drop(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
-    struct remoting_out q;
     struct json_doc *lost = value_parse(s->before);
-    remoting_put_str(request_about_topic(&q, STATIC_RELEASE, str_of(s->topic)), "brokerName",
-                     json_str(json_root(lost)));
+    struct remoting_out q = request_with(STATIC_RELEASE, "topic", str_of(s->topic));
+    remoting_put_str(&q, "brokerName", json_str(json_root(lost)));
     remoting_put_bool(&q, FIELD_LOST_GROUP, true);
     int rc = tell(p, s->broker, &q, err);
     json_free(lost);

@@ -117,10 +117,9 @@ static int find_ordinary(const struct survey *s, const struct inventory **holder
 static int check_readers(struct plan *p, const struct survey *s, const struct inventory *holder,
                          struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *doc;
-    int rc = plan_ask_json(p, holder->group->name, request_about_topic(&q, GET_READERS, str_of(s->topic)),
-                           STR(""), &doc, err);
+    struct remoting_out q = request_with(GET_READERS, "topic", str_of(s->topic));
+    int rc = plan_ask_json(p, holder->group->name, &q, STR(""), &doc, err);
     const struct json *reader = site_first(doc, "readers");
     if (reader) {
         struct str group = json_get_str(reader, "group");

@@ -142,9 +142,8 @@ static int ask_undecided(struct audit *a, const struct scan *s, const struct sca
 {
     a->undecided_count = 0;
     for (int64_t from = 0, next; from >= 0 && q->from<q->to; from = next> from ? next : -1) {
-        struct remoting_out request;
         struct json_doc *doc;
-        remoting_request(&request, REMOTING_JSON, TRANSACTION_LIST, 0, false);
+        struct remoting_out request = request_of(TRANSACTION_LIST);
         remoting_put_i64(&request, "from", from);
         int rc = site_group_json(s->site, q->broker, &request, &doc, err);
         if (rc != 0)
@@ -192,10 +191,8 @@ static int read_waiting(struct audit *a, struct err *err)
 
 static int ask_groups(struct audit *a, const struct route_broker *broker, struct err *err)
 {
-    struct remoting_out request;
     struct json_doc *doc;
-    remoting_request(&request, REMOTING_JSON, QUERY_TOPIC_CONSUME_BY_WHO, 0, false);
-    remoting_put_str(&request, "topic", str_of(a->topic->name));
+    struct remoting_out request = request_with(QUERY_TOPIC_CONSUME_BY_WHO, "topic", str_of(a->topic->name));
     int rc = site_group_json(a->site, broker, &request, &doc, err);
     for (const struct json *name = site_first(doc, "groupList"); name; name = name->next)
         if (!str_is(json_str(name), TOOLS_GROUP))

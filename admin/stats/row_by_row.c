@@ -23,8 +23,7 @@ static int add(const struct row_by_row *r, const struct change *c, struct err *e
 static int ask_about(const struct row_by_row *r, int32_t code, const char *topic, const char *group,
                      struct json_doc **doc, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     if (topic)
         remoting_put_str(&q, "topic", str_of(topic));
     if (group)
@@ -43,9 +42,7 @@ static void ask_flow(const struct row_by_row *r, const char *name, const char *k
                      uint64_t *in_a_day)
 {
     static const char *const spans[] = {"statsDay", "statsHour", "statsMinute"};
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, VIEW_BROKER_STATS_DATA, 0, false);
-    remoting_put_str(&q, "statsName", str_of(name));
+    struct remoting_out q = request_with(VIEW_BROKER_STATS_DATA, "statsName", str_of(name));
     remoting_put_str(&q, "statsKey", str_of(key));
     struct json_doc *doc;
     struct err err;

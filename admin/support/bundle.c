@@ -64,9 +64,8 @@ static void end_server(const struct bundle *b, struct server s, const char *stat
 /* ERR_UNSUPPORTED means that the server has no diagnostics. */
 static int put_answers(const struct bundle *b, const char *address, int32_t code, struct err *err)
 {
-    struct remoting_out q;
     struct answer answer;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     int rc = site_ask_address(b->site, address, &q, STR(""), &answer, err);
     if (rc != 0)
         return rc;
@@ -92,7 +91,7 @@ static void write_server(const struct bundle *b, struct server s, const struct s
         end_server(b, s, "omitted", "the bundle is full: use mqadmin supportBundle, for one cluster");
         return;
     }
-    put_redacted(b->w, "status", facts->status.doc ? json_root(facts->status.doc) : NULL);
+    put_redacted(b->w, "status", json_root(facts->status.doc));
     put_redacted(b->w, "runtime", facts->info.table);
     if (facts->contact != CONTACT_ANSWERED) {
         end_server(b, s, facts->contact == CONTACT_DENIED ? "refused" : "down", facts->cause.text);
@@ -145,14 +144,9 @@ static bool is_broker(struct site site, const struct server_facts *s)
 {
     if (s->contact != CONTACT_ANSWERED || s->info.doc)
         return false;
-    struct remoting_out q;
-    struct answer answer = {0};
+    struct remoting_out q = request_of(GET_NAMESRV_CONFIG);
     struct err err;
-    remoting_request(&q, REMOTING_JSON, GET_NAMESRV_CONFIG, 0, false);
-    int rc = site_ask_address(site, s->address, &q, STR(""), &answer, &err);
-    if (rc == 0)
-        answer_release(&answer);
-    return rc == ERR_UNSUPPORTED;
+    return site_ask_address(site, s->address, &q, STR(""), NULL, &err) == ERR_UNSUPPORTED;
 }
 
 static void put_servers(const struct bundle *b, const struct doctor_facts *facts)

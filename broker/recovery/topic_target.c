@@ -104,7 +104,7 @@ static int await_route(const struct topic_target *t, struct err *err)
     struct site site = t->cluster->site;
     for (uint64_t end_ms = clock_mono_ms() + ROUTE_WAIT_MS; clock_mono_ms() < end_ms;) {
         struct route *route = NULL;
-        int rc = ask_route(site.asker, site.namesrv, t->name, &route, err);
+        int rc = site_route(site, t->name, &route, err);
         bool is_listed = rc == 0 && route_find(route, t->cluster->own->name);
         free(route);
         if (is_listed || (rc != 0 && rc != ERR_NO_ROUTE))

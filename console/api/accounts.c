@@ -29,12 +29,6 @@ int accounts_protect_own(const struct settings *settings, const struct plan *pla
     return 0;
 }
 
-void accounts_prepare(struct api_request *rq)
-{
-    rq->carried = fanout_new(known_mirror(rq), NULL);
-    rq->release = fanout_free;
-}
-
 static void put_texts(struct jw *w, const struct json *object, const char *key)
 {
     jw_put_array(w, key);
@@ -75,9 +69,7 @@ static void list(struct api_request *rq, int32_t code, const char *filter_field,
                  void (*write)(struct jw *w, const char *broker, const struct json *item))
 {
     struct fanout *fanout = rq->carried;
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, code, 0, false);
-    remoting_put_str(&request, filter_field, str_of(request_text(rq, "q", "")));
+    struct remoting_out request = request_with(code, filter_field, str_of(request_text(rq, "q", "")));
     fanout_ask(fanout, rq, &request);
     char own[ACCESS_KEY_MAX];
     struct err ignored; /* A plan will name the fault. */

@@ -4,8 +4,7 @@
 
 #include "console/http/request.h"
 
-request_step accounts_prepare;                         /* on the loop */
-request_step accounts_list_users, accounts_list_rules; /* on a worker */
+request_step accounts_list_users, accounts_list_rules; /* They follow fanout_prepare, on a worker. */
 
 struct plan;
 /* Refuses a plan for the user with whose key the console signs, since that could lock it out. It reads the key file. */

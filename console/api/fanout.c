@@ -20,6 +20,12 @@ struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t)
     return f;
 }
 
+void fanout_prepare(struct api_request *rq)
+{
+    rq->carried = fanout_new(known_mirror(rq), NULL);
+    rq->release = fanout_free;
+}
+
 void fanout_free(void *fanout)
 {
     struct fanout *f = fanout;

@@ -17,6 +17,8 @@ struct fanout {
 };
 /* To the broker groups that have the topic; NULL: to all. On the loop. */
 struct fanout *fanout_new(const struct mirror *m, const struct census_topic *t);
+/* Gives the request one to all groups to carry. On the loop. */
+request_step fanout_prepare;
 /* The rest: any thread. */
 void fanout_free(void *fanout);
 /* Fills `answer` or `why` of each target; neither where the broker does not have the thing. */

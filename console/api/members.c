@@ -16,17 +16,13 @@ struct member {
 
 void members_prepare(struct api_request *rq)
 {
-    if (!known_group(rq))
-        return;
-    rq->carried = fanout_new(known_mirror(rq), NULL);
-    rq->release = fanout_free;
+    if (known_group(rq))
+        fanout_prepare(rq);
 }
 
 void members_ask(struct api_request *rq)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(rq->part[0]));
+    struct remoting_out q = request_with(GET_CONSUMER_CONNECTION_LIST, "consumerGroup", str_of(rq->part[0]));
     fanout_ask(rq->carried, rq, &q);
 }
 
@@ -101,9 +97,7 @@ void members_list(struct api_request *rq)
     struct member *all = gather(rq->carried, &count);
     for (const struct reading *r = LIST_FIRST(&g->readings); r && all; r = LIST_NEXT(r, of_group))
         count_queues(all, count, r);
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (uint32_t i = 0; i < count; i++) {
         jw_object(w);
         fanout_put_client(w, all[i].connection, json_get_str(all[i].connection, "clientAddr"));

@@ -28,11 +28,10 @@ static void put_status(struct jw *w, const struct json *status)
 
 static void write_target(const struct api_request *rq, struct jw *w, const char *address)
 {
-    struct remoting_out request;
     struct answer answer = {0};
     struct json_doc *doc = NULL;
     struct err err;
-    remoting_request(&request, REMOTING_JSON, MIGRATION_STATUS, 0, false);
+    struct remoting_out request = request_of(MIGRATION_STATUS);
     jw_object(w);
     jw_put_cstr(w, "address", address);
     if (ask_ok(rq->asker, address, &request, NULL, 0, &answer, &err) == 0 &&
@@ -47,9 +46,7 @@ static void write_target(const struct api_request *rq, struct jw *w, const char 
 
 void migrations_get(struct api_request *rq)
 {
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (struct str list = str_of(rq->settings->migration_targets), item; settings_next(&list, &item);) {
         char *address = mem_copy(item.p, item.len);
         write_target(rq, w, address);

@@ -55,9 +55,7 @@ void names_search(struct api_request *rq)
 {
     const struct mirror *m = known_mirror(rq);
     struct hits hits = {.wanted = request_text(rq, "q", "")};
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (const struct census_topic *t = m->census.topics; t; t = t->hh.next)
         if (t->name[0] != '%' ||
             hits.wanted[0] == '%') /* else a group's retry topic would come before the group */

@@ -10,7 +10,6 @@
 
 #include <stdio.h>
 
-#include "admin/plans/messages.h"
 #include "admin/plans/runner.h"
 #include "admin/plans/undo.h"
 #include "common/base/clock.h"
@@ -74,9 +73,7 @@ void plans_shelve(struct api_request *rq)
 
 void plans_actions(struct api_request *rq)
 {
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (const struct action *a = actions; a->name; a++) {
         jw_object(w);
         jw_put_cstr(w, "name", a->name);
@@ -90,9 +87,7 @@ void plans_actions(struct api_request *rq)
 void plans_list(struct api_request *rq)
 {
     const struct plan_store *plans = store_of(rq);
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (uint32_t i = plans->count; i-- > 0;)
         if (strcmp(plans->at[i].proposal->wish.user, rq->user) == 0)
             proposal_write_summary(w, plans->at[i].proposal);

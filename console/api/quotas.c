@@ -5,12 +5,6 @@
 #include "common/protocol/quota.h"
 #include "console/api/fanout.h"
 
-void quotas_prepare(struct api_request *rq)
-{
-    rq->carried = fanout_new(known_mirror(rq), NULL);
-    rq->release = fanout_free;
-}
-
 static void write_row(struct jw *w, const char *broker, const struct json *quota)
 {
     jw_object(w);
@@ -27,12 +21,9 @@ static void write_row(struct jw *w, const char *broker, const struct json *quota
 void quotas_list(struct api_request *rq)
 {
     struct fanout *fanout = rq->carried;
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_QUOTAS, 0, false);
+    struct remoting_out request = request_of(GET_QUOTAS);
     fanout_ask(fanout, rq, &request);
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (const struct target *t = fanout->targets; t < fanout->targets + fanout->count; t++)
         for (const struct json *quota = site_first(t->answer, "quotas"); quota; quota = quota->next)
             write_row(w, t->broker.name, quota);

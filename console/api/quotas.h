@@ -4,9 +4,7 @@
 
 #include "console/http/request.h"
 
-/* Chooses the broker groups, on the loop. */
-request_step quotas_prepare;
-/* Asks them and responds, on a worker. */
+/* Follows fanout_prepare, on a worker. */
 request_step quotas_list;
 
 #endif

@@ -67,7 +67,7 @@ void relays_get(struct api_request *rq)
 {
     struct route *route;
     struct err err;
-    if (ask_route(rq->asker, rq->namesrv, rq->part[0], &route, &err) != 0) {
+    if (site_route(request_site(rq), rq->part[0], &route, &err) != 0) {
         reply_error(rq, &err);
         return;
     }

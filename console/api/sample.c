@@ -7,6 +7,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "admin/messages/jsonl.h"
 #include "admin/operations.h"
 #include "client/message/wire.h"
 #include "common/base/mem.h"
@@ -157,7 +158,7 @@ static void write_tallies(struct jw *w, struct sample *s, const char *text_key, 
 static void write_message(struct jw *w, const struct stored *m)
 {
     char offset_id[OFFSET_ID_MAX + 1];
-    offset_id_format(m->store_ip, m->store_ip_len, m->store_port, (uint64_t)m->physical_offset, offset_id);
+    stored_offset_id(m, offset_id);
     struct str id = message_property(m->properties, "UNIQ_KEY");
     jw_object(w);
     jw_put_str(w, "id", id.len > 0 ? id : str_of(offset_id));
@@ -242,8 +243,7 @@ static void write_producers(struct jw *w, struct sample *s, const struct json_do
 void sample_senders(struct api_request *rq)
 {
     struct sample *s = rq->carried;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_PRODUCER_INFO, 0, false);
+    struct remoting_out q = request_of(GET_ALL_PRODUCER_INFO);
     fanout_ask(s->fanout, rq, &q);
     for (uint32_t i = 0; i < s->spot_count; i++)
         count_senders(rq, s, &s->spots[i]);

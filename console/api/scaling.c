@@ -81,9 +81,7 @@ void scaling_get(struct api_request *rq)
         reply_error(rq, &err);
         return;
     }
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
+    struct jw *w = reply_rows(rq);
     for (uint32_t i = 0; i < groups->broker_count; i++)
         write_group(request_site(rq), &groups->brokers[i], w);
     jw_end_array(w);

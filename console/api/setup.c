@@ -16,14 +16,6 @@ static void write_setting(struct jw *w, const char *broker, struct str name, str
     jw_end_object(w);
 }
 
-static struct jw *begin_rows(struct api_request *rq)
-{
-    struct jw *w = reply_json(rq);
-    jw_object(w);
-    jw_put_array(w, "rows");
-    return w;
-}
-
 /* ---- a topic ---- */
 
 static void write_route_broker(struct jw *w, const struct route_broker *b)
@@ -48,11 +40,11 @@ void setup_route(struct api_request *rq)
 {
     struct route *r;
     struct err err;
-    if (ask_route(rq->asker, rq->namesrv, rq->part[0], &r, &err) != 0) {
+    if (site_route(request_site(rq), rq->part[0], &r, &err) != 0) {
         reply_error(rq, &err);
         return;
     }
-    struct jw *w = begin_rows(rq);
+    struct jw *w = reply_rows(rq);
     for (uint32_t i = 0; i < r->broker_count; i++)
         write_route_broker(w, &r->brokers[i]);
     jw_end_array(w);
@@ -89,11 +81,9 @@ static void write_topic_config(struct jw *w, const char *broker, const struct js
 void setup_topic(struct api_request *rq)
 {
     struct fanout *e = rq->carried;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_TOPIC_CONFIG, 0, false);
-    remoting_put_str(&q, "topic", str_of(rq->part[0]));
+    struct remoting_out q = request_with(GET_TOPIC_CONFIG, "topic", str_of(rq->part[0]));
     fanout_ask(e, rq, &q);
-    struct jw *w = begin_rows(rq);
+    struct jw *w = reply_rows(rq);
     for (uint32_t i = 0; i < e->count; i++)
         if (e->targets[i].answer)
             write_topic_config(w, e->targets[i].broker.name, e->targets[i].answer);
@@ -122,8 +112,7 @@ void setup_prepare_broker(struct api_request *rq)
 /* RocketMQ's configuration has secrets, and every viewer may see this page: they are hidden. */
 void setup_broker(struct api_request *rq)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_CONFIG, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_CONFIG);
     struct answer answer;
     struct err err;
     if (site_ask_address(request_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
@@ -132,7 +121,7 @@ void setup_broker(struct api_request *rq)
     }
     char *text = mem_copy(answer_body(&answer).p, answer_body(&answer).len);
     answer_release(&answer);
-    struct jw *w = begin_rows(rq);
+    struct jw *w = reply_rows(rq);
     for (char *left = text, *value; (value = strsep(&left, "\n"));) {
         const char *name = strsep(&value, "=");
         if (value)

@@ -180,9 +180,7 @@ static const char *on_page(void *feed, const struct remoting_cmd *answer)
 
 static void ask_page(struct feed *f)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, STATS_CHANGES, 0, false);
-    remoting_put_str(&q, "cursor", str_of(f->cursor.text));
+    struct remoting_out q = request_with(STATS_CHANGES, "cursor", str_of(f->cursor.text));
     remoting_put_i64(&q, "maxBytes", PAGE_BYTES);
     poll_ask(&f->poll, &q, TIMEOUT_MS, on_page, f);
 }

@@ -39,8 +39,7 @@ static struct route *route_in(const struct remoting_cmd *answer)
 
 static void ask_nameserver(struct nameserver *ns, int32_t code, poll_fn *fn)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     poll_ask(&ns->poll, &q, NODE_TIMEOUT_MS, fn, ns);
 }
 
@@ -108,9 +107,7 @@ static void ask_writable(struct fleet *f, struct broker *b, const struct nameser
     poll_aim(&b->route, f->feeds.loop, ns->poll.address, ANSWER_MAX_BYTES);
     if (!poll_is_due(&b->route, NODE_EVERY_MS))
         return;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ROUTEINFO_BY_TOPIC, 0, false);
-    remoting_put_str(&q, "topic", str_of(b->name));
+    struct remoting_out q = request_with(GET_ROUTEINFO_BY_TOPIC, "topic", str_of(b->name));
     poll_ask(&b->route, &q, NODE_TIMEOUT_MS, on_route, b);
 }
 

@@ -130,8 +130,7 @@ static const char *on_runtime(void *node, const struct remoting_cmd *answer)
 
 static void ask_runtime(struct node *n)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_RUNTIME_INFO, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_RUNTIME_INFO);
     remoting_put_bool(&q, "otherServers", true);
     poll_ask(&n->poll, &q, NODE_TIMEOUT_MS, on_runtime, n);
 }
@@ -154,8 +153,7 @@ void node_tick(struct node *n)
         ask_runtime(n);
         return;
     }
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
+    struct remoting_out q = request_of(RAFT_STATUS);
     remoting_put_bool(&q, "history", true);
     remoting_put_bool(&q, "load", true);
     poll_ask(&n->poll, &q, NODE_TIMEOUT_MS, on_status, n);

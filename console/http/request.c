@@ -86,6 +86,14 @@ struct jw *reply_json(struct api_request *rq)
     return &rq->writer;
 }
 
+struct jw *reply_rows(struct api_request *rq)
+{
+    struct jw *w = reply_json(rq);
+    jw_object(w);
+    jw_put_array(w, "rows");
+    return w;
+}
+
 static struct jw *begin_problem(struct api_request *rq, int status, const char *type, const char *detail)
 {
     struct jw *w = reply_json(rq);

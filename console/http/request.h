@@ -92,6 +92,8 @@ struct site request_site(const struct api_request *rq);
 
 /* 200; write one value. */
 struct jw *reply_json(struct api_request *rq);
+/* The same, with an object and its array "rows" begun. */
+struct jw *reply_rows(struct api_request *rq);
 /* 200; append the bytes. With a file_name, browsers save them. Both texts are static. */
 struct bld *reply_bytes(struct api_request *rq, const char *type, const char *file_name);
 /* application/problem+json. `type` is a code for programs and for the word files ("noSuchTopic"); the rest becomes

@@ -81,7 +81,7 @@ static void take_news(struct admin *a)
         return;
     for (uint32_t i = 0; i < old.count; i++)
         if (!addresses_have(&a->namesrv, old.at[i]))
-            asker_close(a->asker, old.at[i]);
+            asker_close(a->site.asker, old.at[i]);
 }
 
 /* Else each question of the verb would first wait for every nameserver that hangs. */
@@ -110,7 +110,7 @@ int first_ping(struct admin *a, struct err *err)
         escape_fprintf(stderr, "mqadmin: %s\n", roll.why.text);
     if (!needs_nameserver(a))
         return 0;
-    ping_all(asker_loop(a->asker), &a->namesrv, &roll);
+    ping_all(asker_loop(a->site.asker), &a->namesrv, &roll);
     if (!namesrv_alarm_is_due(a->namesrv.count, roll.brokers, roll.answering))
         return 0;
     if (roll.brokers == 0 && !(a->verb->flags & VERB_NAMESRV))

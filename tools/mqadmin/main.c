@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/version.h"
@@ -103,9 +102,7 @@ static int run(struct admin *a)
     }
     int rc = run_once(a);
     while (a->watch_s > 0 && rc != ERR_INVALID && !a->dry_run && !ferror(stdout)) {
-        uint64_t end_ms = clock_mono_ms() + (uint64_t)a->watch_s * 1000;
-        for (uint64_t now_ms; (now_ms = clock_mono_ms()) < end_ms;)
-            loop_turn(asker_loop(a->asker), (uint32_t)(end_ms - now_ms));
+        asker_pause(a->site.asker, (uint32_t)a->watch_s * 1000);
         if (!a->json)
             putchar('\n');
         rc = run_once(a);

@@ -5,7 +5,6 @@
 
 #include "admin/absent.h"
 #include "common/base/escape.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/dry_run.h"
 #include "tools/mqadmin/cli/following.h"
 
@@ -15,12 +14,12 @@ static bool reaches_absent(struct admin *a, const char *cluster, const char *top
     struct route *running;
     struct err ignored;
     if (!(a->verb->flags & (VERB_SHARES | VERB_SHARES_ACCOUNTS)) ||
-        admin_cluster_load(a, &running, &ignored) != 0)
+        site_brokers(a->site, &running, &ignored) != 0)
         return false;
     struct cluster_members members =
-        members_load(admin_site(a), running, str_of(cluster),
+        members_load(a->site, running, str_of(cluster),
                      a->verb->flags & VERB_SHARES ? MEMBERS_FOR_SETTINGS : MEMBERS_FOR_ACCOUNTS);
-    bool reaches = members_include_absent(&members, admin_site(a), cluster, topic);
+    bool reaches = members_include_absent(&members, a->site, cluster, topic);
     memcpy(unconfirmed, members.unconfirmed, sizeof members.unconfirmed);
     members_release(&members);
     free(running);
@@ -33,7 +32,7 @@ static bool lacks_group(struct admin *a, struct err *which, char *unconfirmed)
         return false;
     const char *topic = a->verb->flags & VERB_OF_TOPIC ? admin_value(a, 't') : NULL;
     const char *cluster = admin_value_named(a, 'c', "cluster");
-    return absent_check(admin_site(a), cluster, topic, which) != 0 &&
+    return absent_check(a->site, cluster, topic, which) != 0 &&
            !reaches_absent(a, cluster, topic, unconfirmed);
 }
 

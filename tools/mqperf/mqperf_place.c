@@ -108,7 +108,7 @@ static int route_from_brokers(struct place *p, const char *topic, bool with_queu
         struct addresses one = {.count = 1};
         memcpy(one.at[0], p->sources.at[i], sizeof one.at[0]);
         struct route *r;
-        last = ask_route(p->asker, &one, topic, &r, err);
+        last = site_route((struct site){p->asker, &one}, topic, &r, err);
         if (last != 0) {
             rc = last;
             continue;
@@ -126,7 +126,7 @@ static int find_route(struct place *p, const struct perf_options *o, const char 
     if (o->brokers)
         return route_from_brokers(p, topic, with_queues, err);
     struct route *r;
-    int rc = ask_route(p->asker, &p->sources, topic, &r, err);
+    int rc = site_route((struct site){p->asker, &p->sources}, topic, &r, err);
     if (rc != 0)
         return rc;
     take_route(p, r, true, with_queues);
@@ -304,8 +304,7 @@ static void on_watch(void *arg)
             caller_free(p->watched);
         p->watched = caller_new(p->loop, host, port, ASK_TIMEOUT_MS, NULL, NULL);
     }
-    struct remoting_out q;
-    request_about_topic(&q, GET_ROUTEINFO_BY_TOPIC, str_of(p->topic));
+    struct remoting_out q = request_with(GET_ROUTEINFO_BY_TOPIC, "topic", str_of(p->topic));
     caller_send(p->watched, &q, NULL, 0, ASK_TIMEOUT_MS, on_route, p);
 }
 
@@ -363,8 +362,7 @@ static int ask_offset(struct place *p, const struct place_queue *q, const char *
     int rc = err_set(err, ERR_NOT_FOUND, "broker %s has no replica", g->name);
     for (uint32_t i = 0; i < g->replica_count && rc != 0; i++) {
         uint32_t at = (i + (g->leader > 0 ? (uint32_t)g->leader : 0)) % g->replica_count;
-        struct remoting_out m;
-        request_about_topic(&m, min ? GET_MIN_OFFSET : GET_MAX_OFFSET, str_of(topic));
+        struct remoting_out m = request_with(min ? GET_MIN_OFFSET : GET_MAX_OFFSET, "topic", str_of(topic));
         remoting_put_i64(&m, "queueId", q->id);
         if (p->logical_broker[0])
             remoting_put_bool(&m, FIELD_LOGICAL, true);
@@ -418,9 +416,8 @@ int place_find_pieces(struct place *p, struct err *err)
 {
     int rc = 0;
     for (const struct place_group *g = p->groups; rc == 0 && g < p->groups + p->group_count; g++) {
-        struct remoting_out q;
         struct answer a;
-        request_about_topic(&q, GET_TOPIC_CONFIG, str_of(p->topic));
+        struct remoting_out q = request_with(GET_TOPIC_CONFIG, "topic", str_of(p->topic));
         remoting_put_bool(&q, FIELD_LOGICAL, true);
         rc = ask_ok(p->asker, g->replicas[MAX(g->leader, 0)], &q, NULL, 0, &a, err);
         if (rc == 0) {

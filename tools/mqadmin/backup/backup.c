@@ -12,7 +12,6 @@
 #include "tools/mqadmin/backup/backup_pull.h"
 #include "tools/mqadmin/backup/cluster_manifest.h"
 #include "tools/mqadmin/backup/verify_archive.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/raft.h"
 
@@ -34,10 +33,8 @@ static void report_moment(struct admin *a, const char *label, const char *key, u
 
 static void report_backup(struct admin *a, const char *path, const struct snapshot *s)
 {
-    report_field(a, "Backup:         ", "path");
-    report_text(a, path);
-    report_field(a, "Group:          ", "group");
-    report_text(a, s->group);
+    report_labelled(a, "Backup:         ", "path", path);
+    report_labelled(a, "Group:          ", "group", s->group);
     report_counted(a, "Last entry:     ", "lastIndex", s->place.index);
     report_moment(a, "Made:           ", "madeAt", s->made_ms);
     report_moment(a, "Newest message: ", "newestMessageAt", s->newest_message_ms);
@@ -61,7 +58,7 @@ static bool has_applied(struct admin *a, const char *address, int64_t index)
 {
     struct replica_status status;
     struct err err;
-    int rc = status_ask(admin_site(a), address, NULL, &status, &err);
+    int rc = status_ask(a->site, address, NULL, &status, &err);
     json_free(status.doc);
     return rc == 0 && status.applied >= index;
 }
@@ -71,7 +68,7 @@ static bool keeps_up(struct admin *a, const struct candidate *follower, int64_t 
 {
     bool does = follower->applied >= committed;
     for (uint64_t end_ms = clock_mono_ms() + KEEP_UP_MS; !does && clock_mono_ms() < end_ms;) {
-        loop_turn(asker_loop(a->asker), KEEP_UP_POLL_MS);
+        loop_turn(asker_loop(a->site.asker), KEEP_UP_POLL_MS);
         does = has_applied(a, follower->address, committed);
     }
     return does;
@@ -86,7 +83,7 @@ static int choose_replica(struct admin *a, const struct addresses *replicas, con
     int rc = err_set(err, ERR_NOT_FOUND, "no replica of the group is known");
     for (uint32_t i = 0; i < replicas->count; i++) {
         struct replica_status status;
-        if ((rc = status_ask(admin_site(a), replicas->at[i], NULL, &status, err)) != 0)
+        if ((rc = status_ask(a->site, replicas->at[i], NULL, &status, err)) != 0)
             continue;
         struct candidate c = {replicas->at[i], status.applied, status.committed};
         any_answered = true;
@@ -109,7 +106,8 @@ static int choose_replica(struct admin *a, const struct addresses *replicas, con
 static int find_replica(struct admin *a, uint32_t wait_ms, struct addresses *replicas, const char **address,
                         struct err *err)
 {
-    for (uint64_t end_ms = clock_mono_ms() + wait_ms;; loop_turn(asker_loop(a->asker), ELECTION_POLL_MS)) {
+    for (uint64_t end_ms = clock_mono_ms() + wait_ms;;
+         loop_turn(asker_loop(a->site.asker), ELECTION_POLL_MS)) {
         int rc = admin_find_replicas(a, replicas, err);
         *address = replicas->at[0];
         if (rc == 0 && replicas->count != 1)
@@ -144,8 +142,7 @@ static void print_named(const struct admin *a, const char *address, const struct
 
 static void request_named(const struct admin *a, struct remoting_out *q, bool begin)
 {
-    remoting_request(q, REMOTING_JSON, BACKUP, 0, false);
-    remoting_put_str(q, "name", str_of(admin_value(a, 'd')));
+    *q = request_with(BACKUP, "name", str_of(admin_value(a, 'd')));
     remoting_put_bool(q, "begin", begin);
 }
 
@@ -181,8 +178,7 @@ static int back_up_here(struct admin *a, const char *address, uint32_t wait_ms, 
                        s.group, address, s.place.index, snapshot_bytes(&s));
     } else if (rc == 0 && w) {
         report_backup(a, path, &s);
-        report_field(a, "From:           ", "broker");
-        report_text(a, address);
+        report_labelled(a, "From:           ", "broker", address);
     }
     snapshot_release(&s);
     return rc;
@@ -269,8 +265,7 @@ static int verify_backup(struct admin *a, struct err *err)
     int rc = strstr(admin_value(a, 'i'), "://") ? verify_archive(a, err) : verify_files(a, err);
     if (rc == ERR_DAMAGED) {
         escape_fprintf(stderr, "mqadmin: verifyBackup: %s\n", err->text);
-        report_field(a, NULL, "error");
-        report_text(a, err->text);
+        report_labelled(a, NULL, "error", err->text);
         a->exit_status = EXIT_DAMAGED;
     } else if (rc != 0) {
         return rc;

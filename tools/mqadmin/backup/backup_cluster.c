@@ -50,7 +50,7 @@ static int list_groups(struct admin *a, struct route **groups, struct err *err)
             return err_set(err, ERR_INVALID, "the broker name %s cannot name a directory", name);
     }
     struct err which;
-    if (rc == 0 && absent_check(admin_site(a), admin_value(a, 'c'), NULL, &which) != 0)
+    if (rc == 0 && absent_check(a->site, admin_value(a, 'c'), NULL, &which) != 0)
         return err_set(err, ERR_IO, "the backup would be incomplete, %s", which.text);
     return rc;
 }
@@ -85,11 +85,10 @@ static int check_groups(struct cluster_backup *b, struct err *err)
 /* Connects to all leaders first, so that one that is silent pauses no other. */
 static int reach_all(struct cluster_backup *b, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, RAFT_STATUS, 0, false);
+    struct remoting_out q = request_of(RAFT_STATUS);
     int rc = 0;
     for (uint32_t i = 0; rc == 0 && i < b->groups->broker_count; i++)
-        rc = admin_tell(b->a, leader_of(b, i), &q, STR(""), err);
+        rc = site_ask_address(b->a->site, leader_of(b, i), &q, STR(""), NULL, err);
     return rc;
 }
 
@@ -100,22 +99,21 @@ static int try_cut(struct cluster_backup *b, uint32_t wait_ms, struct err *err)
     rc = rc != 0 ? rc : reach_all(b, err);
     if (rc != 0)
         return rc;
-    struct remoting_out q;
-    backup_request(&q, "begin");
+    struct remoting_out q = request_with(BACKUP_EXPORT, "step", STR("begin"));
     remoting_put_bool(&q, "pause", true);
     remoting_put_i64(&q, "waitMs", wait_ms);
     rc = tell_all(b, &q, err);
-    backup_request(&q, "proceed");
+    q = request_with(BACKUP_EXPORT, "step", STR("proceed"));
     rc = rc != 0 ? rc : tell_all(b, &q, err);
     rc = rc != 0 ? rc : check_groups(b, err);
     for (uint32_t i = 0; rc != 0 && i < b->groups->broker_count; i++)
-        asker_close(b->a->asker, leader_of(b, i)); /* This ends its pause. */
+        asker_close(b->a->site.asker, leader_of(b, i)); /* This ends its pause. */
     return rc;
 }
 
 static int cut(struct cluster_backup *b, uint32_t wait_ms, struct err *err)
 {
-    for (uint64_t end_ms = clock_mono_ms() + wait_ms;; asker_pause(b->a->asker, RETRY_MS)) {
+    for (uint64_t end_ms = clock_mono_ms() + wait_ms;; asker_pause(b->a->site.asker, RETRY_MS)) {
         int rc = try_cut(b, wait_ms, err);
         if (rc != ERR_BUSY || clock_mono_ms() >= end_ms)
             return rc;
@@ -126,12 +124,10 @@ static int cut(struct cluster_backup *b, uint32_t wait_ms, struct err *err)
 
 static int save_table(struct cluster_backup *b, struct err *err)
 {
-    struct remoting_out q;
     struct answer table;
-    remoting_request(&q, REMOTING_JSON, GET_KVLIST_BY_NAMESPACE, 0, false);
-    remoting_put_str(&q, "namespace", STR("*"));
+    struct remoting_out q = request_with(GET_KVLIST_BY_NAMESPACE, "namespace", STR("*"));
     remoting_put_bool(&q, "all", true);
-    int rc = admin_ask_namesrv(b->a, &q, &table, err);
+    int rc = site_ask_namesrv(b->a->site, &q, &table, err);
     if (rc == ERR_NOT_FOUND || rc == ERR_UNSUPPORTED) {
         escape_fprintf(stderr,
                        "mqadmin: backup: the nameserver cannot send its table; copy its kvConfigPath\n");
@@ -160,10 +156,9 @@ static void keep_alive(void *arg)
 {
     struct cluster_backup *b = arg;
     for (uint32_t i = 0; i < b->groups->broker_count; i++) {
-        struct remoting_out q;
         struct err ignored;
-        backup_request(&q, "status");
-        caller_send(asker_caller(b->a->asker, leader_of(b, i), &ignored), &q, NULL, 0, 3 * KEEP_ALIVE_MS,
+        struct remoting_out q = request_with(BACKUP_EXPORT, "step", STR("status"));
+        caller_send(asker_caller(b->a->site.asker, leader_of(b, i), &ignored), &q, NULL, 0, 3 * KEEP_ALIVE_MS,
                     on_kept_alive, NULL);
     }
     timer_start(&b->keep_alive, KEEP_ALIVE_MS);
@@ -173,7 +168,7 @@ static int save_groups(struct cluster_backup *b, struct err *err)
 {
     int rc = 0;
     uint32_t *ids = mem_new(b->groups->broker_count, sizeof *ids);
-    timer_init(&b->keep_alive, asker_loop(b->a->asker), keep_alive, b);
+    timer_init(&b->keep_alive, asker_loop(b->a->site.asker), keep_alive, b);
     keep_alive(b);
     for (uint32_t i = 0; rc == 0 && i < b->groups->broker_count; i++) {
         char path[FILES_PATH_MAX];
@@ -231,8 +226,7 @@ int backup_cluster(struct admin *a, uint32_t wait_ms, struct err *err)
         rc = a->dry_run ? cut(&b, wait_ms, err) : save_all(&b, wait_ms, err);
     if (rc == 0 && !a->dry_run) {
         ENSURE(b.groups);
-        report_field(a, "Backup: ", "path");
-        report_text(a, b.dir);
+        report_labelled(a, "Backup: ", "path", b.dir);
         report_counted(a, "Groups: ", "groups", b.groups->broker_count);
         report_counted(a, "Bytes:  ", "bytes", b.bytes);
     }

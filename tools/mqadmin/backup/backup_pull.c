@@ -14,12 +14,6 @@
 
 /* ---- until the backup is ready ---- */
 
-static void pause_for(struct admin *a, uint64_t ms)
-{
-    for (uint64_t now_ms = clock_mono_ms(), end_ms = now_ms + ms; now_ms < end_ms; now_ms = clock_mono_ms())
-        loop_turn(asker_loop(a->asker), (uint32_t)(end_ms - now_ms));
-}
-
 static int refusal(const char *address, int32_t code, struct str remark, struct err *err)
 {
     if (code == RC_NOT_SUPPORTED)
@@ -35,7 +29,7 @@ static int refusal(const char *address, int32_t code, struct str remark, struct 
 static int call(struct admin *a, const char *address, struct remoting_out *q, struct answer *r,
                 struct err *err)
 {
-    int rc = ask(a->asker, address, q, NULL, 0, r, err);
+    int rc = ask(a->site.asker, address, q, NULL, 0, r, err);
     if (rc != 0 || r->code == RC_SUCCESS)
         return rc;
     rc = refusal(address, r->code, r->remark, err);
@@ -82,7 +76,8 @@ int backup_await(struct admin *a, const char *address, struct remoting_out *begi
             note_ms = now_ms + NOTE_MS;
         }
         /* Each refused beginning is a line in the audit trail. */
-        pause_for(a, pause_ms < POLL_MAX_MS && rc != ERR_BUSY ? pause_ms : POLL_MAX_MS);
+        asker_pause(a->site.asker,
+                    pause_ms < POLL_MAX_MS && rc != ERR_BUSY ? (uint32_t)pause_ms : POLL_MAX_MS);
     }
 }
 
@@ -114,12 +109,6 @@ struct transfer {
     int rc;
     struct err *err;
 };
-
-void backup_request(struct remoting_out *q, const char *step)
-{
-    remoting_request(q, REMOTING_JSON, BACKUP_EXPORT, 0, false);
-    remoting_put_str(q, "step", str_of(step));
-}
 
 /* Closes the file if it is complete, and opens the next. That one may be empty, and so complete too. */
 static int next_file_if_complete(struct transfer *t)
@@ -189,8 +178,7 @@ static void ask_piece(struct transfer *t)
     uint64_t left = t->snapshot->files[t->ask_at.file].size - t->ask_at.offset;
     struct piece *p = &t->pieces[t->asked++ % WINDOW_MAX];
     *p = (struct piece){.transfer = t, .len = left < t->piece_bytes ? (uint32_t)left : t->piece_bytes};
-    struct remoting_out q;
-    backup_request(&q, "read");
+    struct remoting_out q = request_with(BACKUP_EXPORT, "step", STR("read"));
     remoting_put_i64(&q, "file", t->ask_at.file);
     remoting_put_i64(&q, "offset", (int64_t)t->ask_at.offset);
     t->ask_at.offset += p->len;
@@ -200,7 +188,7 @@ static void ask_piece(struct transfer *t)
 
 static int copy_files(struct admin *a, struct transfer *t)
 {
-    t->caller = asker_caller(a->asker, t->address, t->err);
+    t->caller = asker_caller(a->site.asker, t->address, t->err);
     t->total_bytes = snapshot_bytes(t->snapshot);
     t->progress = progress_of("copying");
     t->rc = snapshot_writer_open_file(t->writer, 0, t->err);
@@ -210,11 +198,11 @@ static int copy_files(struct admin *a, struct transfer *t)
         while (may_ask(t))
             ask_piece(t);
         /* Requests are written at the end of a turn, so that turn must not wait. */
-        loop_turn(asker_loop(a->asker), t->asked > asked ? 0 : POLL_MIN_MS);
+        loop_turn(asker_loop(a->site.asker), t->asked > asked ? 0 : POLL_MIN_MS);
     }
     progress_end(&t->progress);
     if (t->rc != 0)
-        asker_close(a->asker, t->address); /* This ends the requests that are under way. */
+        asker_close(a->site.asker, t->address); /* This ends the requests that are under way. */
     for (size_t i = 0; i < WINDOW_MAX; i++)
         buf_unref(t->pieces[i].early);
     return t->rc;
@@ -235,10 +223,9 @@ static int take_limits(struct transfer *t, const struct json *status)
 /* The backup is complete whatever the broker says to this. */
 static void report_done(struct admin *a, const char *address)
 {
-    struct remoting_out q;
     struct answer r;
     struct err err;
-    backup_request(&q, "done");
+    struct remoting_out q = request_with(BACKUP_EXPORT, "step", STR("done"));
     if (call(a, address, &q, &r, &err) == 0)
         answer_release(&r);
     else
@@ -251,18 +238,17 @@ static int pull(struct admin *a, const char *address, struct remoting_out *begin
                 struct snapshot_writer *w, struct snapshot *s, struct err *err)
 {
     struct transfer t = {.address = address, .snapshot = s, .writer = w, .err = err};
-    struct remoting_out q;
     struct json_doc *status;
     struct answer manifest = {0};
     *s = (struct snapshot){0};
-    backup_request(&q, "status");
+    struct remoting_out q = request_with(BACKUP_EXPORT, "step", STR("status"));
     int rc = backup_await(a, address, begin, &q, wait_ms, &status, err);
     if (rc != 0 || !status)
         return rc;
     rc = take_limits(&t, json_root(status));
     json_free(status);
-    asker_wait_for(a->asker, ANSWER_TIMEOUT_MS);
-    backup_request(&q, "manifest");
+    asker_wait_for(a->site.asker, ANSWER_TIMEOUT_MS);
+    q = request_with(BACKUP_EXPORT, "step", STR("manifest"));
     rc = rc != 0 ? rc : call(a, address, &q, &manifest, err);
     rc = rc != 0 ? rc : snapshot_parse(answer_body(&manifest), s, err);
     if (rc == 0 && s->count == 0)
@@ -279,8 +265,7 @@ static int pull(struct admin *a, const char *address, struct remoting_out *begin
 int backup_pull(struct admin *a, const char *address, uint32_t wait_ms, struct snapshot_writer *w,
                 struct snapshot *s, struct err *err)
 {
-    struct remoting_out begin;
-    backup_request(&begin, "begin");
+    struct remoting_out begin = request_with(BACKUP_EXPORT, "step", STR("begin"));
     remoting_put_i64(&begin, "waitMs", wait_ms);
     return pull(a, address, &begin, wait_ms, w, s, err);
 }
@@ -288,8 +273,7 @@ int backup_pull(struct admin *a, const char *address, uint32_t wait_ms, struct s
 int backup_pull_begun(struct admin *a, const char *address, struct snapshot_writer *w, struct snapshot *s,
                       struct err *err)
 {
-    struct remoting_out status;
-    backup_request(&status, "status");
+    struct remoting_out status = request_with(BACKUP_EXPORT, "step", STR("status"));
     return pull(a, address, &status, 0, w, s, err);
 }
 

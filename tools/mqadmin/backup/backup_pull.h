@@ -17,9 +17,7 @@ int backup_await(struct admin *a, const char *address, struct remoting_out *begi
 int backup_pull(struct admin *a, const char *address, uint32_t wait_ms, struct snapshot_writer *w,
                 struct snapshot *s, struct err *err) MUSTCHECK;
 
-/* Begins a BACKUP_EXPORT request. */
-void backup_request(struct remoting_out *q, const char *step);
-/* Sends it, and returns the status, which is to be freed. ERR_BUSY: the broker cannot begin just now. */
+/* Sends a BACKUP_EXPORT, and returns the status, which is to be freed. ERR_BUSY: the broker cannot begin just now. */
 int backup_step(struct admin *a, const char *address, struct remoting_out *q, struct json_doc **status,
                 struct err *err) MUSTCHECK;
 /* Like backup_pull, for an export that this connection has begun. */

@@ -2,7 +2,6 @@
 #include "tools/mqadmin/backup/cluster_manifest.h"
 
 #include "common/base/crc.h"
-#include "common/files/folders.h"
 #include "common/files/whole_file.h"
 #include "common/json/json_put.h"
 #include "common/runtime/progress.h"
@@ -100,8 +99,7 @@ static int verify_parts(struct admin *a, const char *dir, const struct json *man
         rc = verify_group(dir, group, &bytes, err);
     if (rc != 0)
         return rc;
-    report_field(a, "Backup: ", "path");
-    report_text(a, dir);
+    report_labelled(a, "Backup: ", "path", dir);
     report_counted(a, "Groups: ", "groups", json_count(groups));
     report_counted(a, "Bytes:  ", "bytes", bytes);
     report_note(a, "The backup is complete, and every file has its checksum.\n");

@@ -3,77 +3,19 @@
 
 #include "common/base/mem.h"
 
-struct site admin_site(const struct admin *a)
-{
-    return (struct site){a->asker, &a->namesrv};
-}
-
-int admin_ask_group(struct admin *a, const struct route_broker *b, struct remoting_out *q,
-                    struct answer *answer, struct err *err)
-{
-    return site_ask_group(admin_site(a), b, q, STR(""), answer, err);
-}
-
-int admin_ask_namesrv(struct admin *a, struct remoting_out *q, struct answer *answer, struct err *err)
-{
-    return site_ask_namesrv(admin_site(a), q, answer, err);
-}
-
-/* ---- answers that are JSON ---- */
-
-int admin_group_json(struct admin *a, const struct route_broker *b, struct remoting_out *q,
-                     struct json_doc **out, struct err *err)
-{
-    return site_group_json(admin_site(a), b, q, out, err);
-}
-
-int admin_address_json(struct admin *a, const char *address, struct remoting_out *q, struct json_doc **out,
-                       struct err *err)
-{
-    return site_address_json(admin_site(a), address, q, out, err);
-}
-
-/* ---- answers that are yes or no ---- */
-
-int admin_tell(struct admin *a, const char *address, struct remoting_out *q, struct str body, struct err *err)
-{
-    struct answer r;
-    int rc = site_ask_address(admin_site(a), address, q, body, &r, err);
-    if (rc == 0)
-        answer_release(&r);
-    return rc;
-}
-
-int admin_tell_group(struct admin *a, const struct route_broker *b, struct remoting_out *q, struct str body,
-                     struct err *err)
-{
-    struct answer r;
-    int rc = site_ask_group(admin_site(a), b, q, body, &r, err);
-    if (rc == 0)
-        answer_release(&r);
-    return rc;
-}
-
 int admin_tell_namesrvs(struct admin *a, struct remoting_out *q, struct str body, struct err *err)
 {
     int rc = a->namesrv.count > 0 ? 0 : err_set(err, ERR_INVALID, NO_NAMESRV);
     for (uint32_t i = 0; i < a->namesrv.count; i++) {
-        int failed = admin_tell(a, a->namesrv.at[i], q, body, err);
+        int failed = site_ask_address(a->site, a->namesrv.at[i], q, body, NULL, err);
         rc = failed != 0 ? failed : rc;
     }
     return rc;
 }
 
-/* ---- brokers ---- */
-
-int admin_cluster_load(struct admin *a, struct route **out, struct err *err)
-{
-    return site_brokers(admin_site(a), out, err);
-}
-
 int admin_cluster_named(struct admin *a, const char *cluster, struct route **out, struct err *err)
 {
-    int rc = admin_cluster_load(a, out, err);
+    int rc = site_brokers(a->site, out, err);
     if (rc != 0 || !cluster)
         return rc;
     struct route *c = *out;
@@ -101,4 +43,16 @@ int admin_targets(struct admin *a, struct route **out, struct err *err)
     one->broker_count = one->brokers[0].replica_count = 1;
     snprintf(replica->address, sizeof replica->address, "%s", admin_value(a, 'b'));
     return 0;
+}
+
+int admin_chosen(struct admin *a, struct route **out, struct err *err)
+{
+    return admin_has(a, 'b') ? admin_targets(a, out, err)
+                             : admin_cluster_named(a, admin_value(a, 'c'), out, err);
+}
+
+void admin_put_option(const struct admin *a, struct remoting_out *q, const char *field, char letter)
+{
+    if (admin_has(a, letter))
+        remoting_put_str(q, field, str_of(admin_value(a, letter)));
 }

@@ -16,7 +16,7 @@ struct guard {
 static int check_group(struct guard *g, const struct route_broker *group, const char *name, struct err *err)
 {
     uint64_t id;
-    if (cluster_id_ask(admin_site(g->a), group, &id, &g->doubt) != 0)
+    if (cluster_id_ask(g->a->site, group, &id, &g->doubt) != 0)
         return 0;
     if (id == 0)
         err_set(&g->doubt, ERR_UNSUPPORTED, "%s has no id", name);
@@ -39,7 +39,7 @@ static int check_address(struct guard *g, const char *address, struct err *err)
 static int check_listed(struct guard *g, struct err *err)
 {
     struct route *groups = NULL;
-    int rc = admin_cluster_load(g->a, &groups, err);
+    int rc = site_brokers(g->a->site, &groups, err);
     bool is_empty = rc == 0 && groups->broker_count == 0;
     free(groups);
     g->is_confirmed = is_empty && g->a->has_profile_nameservers;

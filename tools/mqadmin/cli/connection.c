@@ -23,7 +23,7 @@ int connection_open(struct admin *a, struct err *err)
         return rc;
     struct loop *loop = loop_new();
     credentials_attach(a->credentials, loop);
-    a->asker = asker_new(loop);
+    a->site = (struct site){asker_new(loop), &a->namesrv};
     if (a->namesrv_text && a->namesrv_text[0] && !(a->verb->flags & VERB_LOCAL))
         rc = namesrv_list_open(a->namesrv_text, &a->namesrv_list, err);
     if (rc != 0)
@@ -33,9 +33,9 @@ int connection_open(struct admin *a, struct err *err)
 
 void connection_close(struct admin *a)
 {
-    struct loop *loop = asker_loop(a->asker);
+    struct loop *loop = asker_loop(a->site.asker);
     namesrv_list_close(a->namesrv_list);
-    asker_free(a->asker);
+    asker_free(a->site.asker);
     loop_free(loop);
     credentials_free(a->credentials);
 }
@@ -70,7 +70,7 @@ static struct route *load_brokers(struct admin trial)
         return NULL;
     namesrv_list_await(trial.namesrv_list);
     namesrv_list_news(trial.namesrv_list, &trial.namesrv_edition, &trial.namesrv);
-    int rc = admin_cluster_load(&trial, &brokers, &ignored);
+    int rc = site_brokers(trial.site, &brokers, &ignored);
     connection_close(&trial);
     return rc == 0 ? brokers : NULL;
 }
@@ -248,7 +248,7 @@ int connection_choose(struct admin *a, struct err *err)
 static int count_absent(struct admin *a, const char *cluster, size_t *count, struct err *err)
 {
     struct json_doc *doc;
-    int rc = absent_list(admin_site(a), cluster, NULL, &doc, err);
+    int rc = absent_list(a->site, cluster, NULL, &doc, err);
     *count = doc ? json_count(json_root(doc)) : 0;
     json_free(doc);
     return rc;

@@ -7,7 +7,6 @@
 
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
 /* Only our own codes can be trusted with this field: a RocketMQ broker would ignore it and make the change. */
@@ -99,7 +98,7 @@ static int report_held(struct admin *a, struct err *err)
 
 int dry_run_or_run(struct admin *a, struct err *err)
 {
-    asker_filter(a->asker, on_request, a);
+    asker_filter(a->site.asker, on_request, a);
     if (!a->dry_run || (a->verb->flags & VERB_PLANS))
         return run(a, a->verb->run, err);
     struct admin_out held;

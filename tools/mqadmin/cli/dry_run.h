@@ -10,7 +10,7 @@
 
 /* Run a->verb once and print its report. */
 int dry_run_or_run(struct admin *a, struct err *err) MUSTCHECK;
-/* Whether a request may go out. a->asker asks this by itself. */
+/* Whether a request may go out. a->site.asker asks this by itself. */
 bool dry_run_passes(struct admin *a, const char *address, const struct remoting_out *q, struct str body);
 
 #endif

@@ -39,6 +39,15 @@ int each_target(struct admin *a, each_group_fn *fn, void *arg, struct err *err)
     return rc;
 }
 
+int each_chosen(struct admin *a, each_group_fn *fn, void *arg, struct err *err)
+{
+    struct route *groups = NULL;
+    int rc = admin_chosen(a, &groups, err);
+    rc = rc != 0 ? rc : each_group(a, groups, fn, arg, err);
+    free(groups);
+    return rc;
+}
+
 static int visit_replicas(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
 {
     each_replica_fn **fn = arg;
@@ -59,7 +68,7 @@ int each_tell(struct admin *a, const struct route_broker *b, void *arg, struct e
 {
     const struct errand *e = arg;
     const char *address = b->replicas[0].address;
-    if (admin_tell_group(a, b, e->q, e->body, err) != 0)
+    if (site_ask_group(a->site, b, e->q, e->body, NULL, err) != 0)
         return err->code = ERR_IO; /* a change that was not made is never passed over */
     if (e->before)
         report_done(a, address, "%s%s%s", e->before, address, e->after);

@@ -14,6 +14,8 @@ typedef int each_replica_fn(struct admin *a, const struct route_broker *b, const
 /* ERR_NO_ROUTE and ERR_NOT_FOUND ("not at this broker") are failures only if no group has succeeded. */
 int each_group(struct admin *a, const struct route *groups, each_group_fn *fn, void *arg,
                struct err *err) MUSTCHECK;
+/* For the groups of admin_chosen. */
+int each_chosen(struct admin *a, each_group_fn *fn, void *arg, struct err *err) MUSTCHECK;
 /* These are for the brokers that -b or -c name: admin_targets. */
 int each_target(struct admin *a, each_group_fn *fn, void *arg, struct err *err) MUSTCHECK;
 int each_replica(struct admin *a, each_replica_fn *fn, struct err *err) MUSTCHECK;

@@ -2,18 +2,19 @@
 #include "tools/mqadmin/cli/files.h"
 
 #include <errno.h>
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "admin/messages/jsonl.h"
 #include "admin/plans/plan.h"
 #include "common/base/escape.h"
 #include "common/files/folders.h"
 #include "common/files/stream.h"
 #include "common/files/whole_file.h"
 #include "common/text/user_file.h"
-#include "tools/mqadmin/cli/ask.h"
 
 #define LIST_MAX_BYTES (15u << 20) /* it is sent in one frame */
 
@@ -75,6 +76,40 @@ int files_export(struct admin *a, const char *name, const struct admin_out *json
 }
 
 /* ---- messages ---- */
+
+int input_open(const struct admin *a, struct input *out, struct err *err)
+{
+    *out = (struct input){.path = stream_input_name(admin_value(a, 'f'))};
+    if (stream_open_seekable(admin_value(a, 'f'), &out->stream, err) != 0)
+        return err->code;
+    int rc = admin_number(a, 'l', 1, 1, INT64_MAX, &out->first_line, err);
+    if (rc != 0)
+        fclose(out->stream);
+    return rc;
+}
+
+int input_read(struct input *in, const char *outcome,
+               int (*take)(void *arg, struct str line, struct err *err), void *arg, struct err *err)
+{
+    if (lseek(fileno(in->stream), 0, SEEK_SET) != 0)
+        return err_set(err, ERR_IO, "%s: %s", in->path, strerror(errno));
+    struct user_lines *lines = user_lines_new(fileno(in->stream), JSONL_MAX_BYTES);
+    struct str text;
+    int rc;
+    in->messages = 0;
+    for (in->line = 1; (rc = user_lines_next(lines, &text, err)) == 0 && text.p; in->line++) {
+        if (in->line < in->first_line || jsonl_is_blank_or_comment(text))
+            continue;
+        if (take(arg, text, err) != 0) {
+            user_lines_free(lines);
+            return err_set(err, err->code, "%s, line %" PRId64 " (%s): %s", in->path, in->line, outcome,
+                           err->text);
+        }
+        in->messages++;
+    }
+    user_lines_free(lines);
+    return rc == 0 ? 0 : err_set(err, err->code, "%s (%s): %s", in->path, outcome, err->text);
+}
 
 int output_open(const struct admin *a, mode_t mode, struct output *out, struct err *err)
 {

@@ -17,6 +17,21 @@ int files_read_list(const struct admin *a, const char *key, struct jw *to, struc
 /* Make the directory and in it the file `name`, whole or not at all, readable by its owner; and report that. */
 int files_export(struct admin *a, const char *name, const struct admin_out *json, struct err *err) MUSTCHECK;
 
+/* The file -f of messages, one a line. It can be read several times. */
+struct input {
+    const char *path;
+    FILE *stream;
+    int64_t first_line, line; /* -l; the line that is being read, or the one after the last */
+    int64_t messages;         /* that the last reading has taken */
+};
+
+/* Opens the file, and reads -l. After success, close `stream`. */
+int input_open(const struct admin *a, struct input *out, struct err *err) MUSTCHECK;
+/* Passes on each line but blank ones and comments. An error names the line, and quotes `outcome`. */
+int input_read(struct input *in, const char *outcome,
+               int (*take)(void *arg, struct str line, struct err *err), void *arg,
+               struct err *err) MUSTCHECK;
+
 /* Where messages go. Their bytes are escaped for a terminal, and unchanged for anything else. */
 struct output {
     FILE *stream;

@@ -20,31 +20,21 @@ lmq_options *admin_options(const struct admin *a)
     return o;
 }
 
-int admin_start_client(struct admin *a, lmq_client **out, struct err *err)
-{
-    return admin_start_traced_client(a, false, out, err);
-}
-
-static int start_client(struct admin *a, bool traced, bool batches, lmq_client **out, struct err *err)
+int admin_start_client(struct admin *a, enum client_mode mode, lmq_client **out, struct err *err)
 {
     lmq_options *o = admin_options(a);
     int rc = 0;
     lmq_error e;
     /* The brokers' own maxMessageSize decides what an operator may send again. */
     ENSURE(lmq_options_set(o, "maxMessageSize", "15728640", NULL) == LMQ_OK);
-    ENSURE(lmq_options_set(o, "batchMaxDelayMs", batches ? "1" : "0", NULL) == LMQ_OK);
+    ENSURE(lmq_options_set(o, "batchMaxDelayMs", mode == CLIENT_BATCHING ? "1" : "0", NULL) == LMQ_OK);
     ENSURE(lmq_options_set(o, "batchMaxBytes", "8192", NULL) == LMQ_OK);
     if (lmq_options_set(o, "namesrvAddr", a->namesrv_text, &e) != LMQ_OK ||
-        lmq_options_set(o, "enableMsgTrace", traced ? "true" : "false", &e) != LMQ_OK ||
+        lmq_options_set(o, "enableMsgTrace", mode == CLIENT_TRACED ? "true" : "false", &e) != LMQ_OK ||
         lmq_client_new(o, out, &e) != LMQ_OK)
         rc = admin_failed(&e, err);
     lmq_options_free(o);
     return rc;
-}
-
-int admin_start_traced_client(struct admin *a, bool traced, lmq_client **out, struct err *err)
-{
-    return start_client(a, traced, false, out, err);
 }
 
 lmq_status admin_send(struct admin *a, lmq_producer *producer, lmq_message *m, lmq_send_result *sent,
@@ -52,9 +42,7 @@ lmq_status admin_send(struct admin *a, lmq_producer *producer, lmq_message *m, l
 {
     size_t size;
     (void)lmq_message_body(m, &size);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, SEND_MESSAGE, 0, false);
-    remoting_put_str(&q, "topic", str_of(lmq_message_topic(m)));
+    struct remoting_out q = request_with(SEND_MESSAGE, "topic", str_of(lmq_message_topic(m)));
     remoting_put_str(&q, "keys", str_of(lmq_message_keys(m)));
     remoting_put_i64(&q, "bytes", (int64_t)size);
     memset(sent, 0, sizeof *sent);
@@ -68,25 +56,14 @@ lmq_status admin_send_async(const struct admin *a, lmq_producer *producer, const
     return lmq_producer_send_async(producer, m, callback, arg, e);
 }
 
-static int start_producer(struct admin *a, bool batches, lmq_client **client, lmq_producer **producer,
-                          struct err *err)
+int admin_start_producer(struct admin *a, enum client_mode mode, lmq_client **client, lmq_producer **producer,
+                         struct err *err)
 {
     lmq_error e;
-    int rc = start_client(a, false, batches, client, err);
+    int rc = admin_start_client(a, mode, client, err);
     if (rc == 0 && lmq_producer_new(*client, "mqadmin_producer", producer, &e) != LMQ_OK)
         rc = admin_failed(&e, err);
     return rc;
-}
-
-int admin_start_producer(struct admin *a, lmq_client **client, lmq_producer **producer, struct err *err)
-{
-    return start_producer(a, false, client, producer, err);
-}
-
-int admin_start_batching_producer(struct admin *a, lmq_client **client, lmq_producer **producer,
-                                  struct err *err)
-{
-    return start_producer(a, true, client, producer, err);
 }
 
 int admin_send_copy(struct admin *a, const struct stored *found, lmq_send_result *sent, struct err *err)
@@ -98,7 +75,7 @@ int admin_send_copy(struct admin *a, const struct stored *found, lmq_send_result
     lmq_producer *producer = NULL;
     lmq_error e;
     int rc = resend_copy(found, "", topic, STR(""), &m, err);
-    rc = rc != 0 ? rc : admin_start_producer(a, &client, &producer, err);
+    rc = rc != 0 ? rc : admin_start_producer(a, CLIENT_PLAIN, &client, &producer, err);
     if (rc == 0 && admin_send(a, producer, m, sent, &e) != LMQ_OK)
         rc = admin_failed(&e, err);
     lmq_producer_free(producer);

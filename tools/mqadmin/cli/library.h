@@ -7,16 +7,16 @@
 
 /* New options, with the key and the TLS that the verb was given. */
 lmq_options *admin_options(const struct admin *a);
+enum client_mode {
+    CLIENT_PLAIN,
+    CLIENT_TRACED,   /* It has enableMsgTrace. */
+    CLIENT_BATCHING, /* Small messages that are sent within a millisecond share a request. */
+};
 /* With the nameservers that the verb was given. lmq_client_free(*out). */
-int admin_start_client(struct admin *a, lmq_client **out, struct err *err) MUSTCHECK;
-/* The same, with enableMsgTrace as given. */
-int admin_start_traced_client(struct admin *a, bool traced, lmq_client **out, struct err *err) MUSTCHECK;
+int admin_start_client(struct admin *a, enum client_mode mode, lmq_client **out, struct err *err) MUSTCHECK;
 /* A client and a producer of it. Both begin NULL, and are to be freed in any case. */
-int admin_start_producer(struct admin *a, lmq_client **client, lmq_producer **producer,
+int admin_start_producer(struct admin *a, enum client_mode mode, lmq_client **client, lmq_producer **producer,
                          struct err *err) MUSTCHECK;
-/* The same, but small messages that are sent within a millisecond share a request. */
-int admin_start_batching_producer(struct admin *a, lmq_client **client, lmq_producer **producer,
-                                  struct err *err) MUSTCHECK;
 /* The library's error as one of ours. */
 int admin_failed(const lmq_error *e, struct err *err);
 /* As lmq_producer_send. In a dry run it succeeds, and *sent is zeroed. */

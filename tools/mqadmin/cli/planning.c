@@ -143,12 +143,12 @@ void planning_open(struct admin *a, struct planning *c)
     jw_end_object(&c->args.w);
     c->runner.asks |= EFFECT_DISCARDS;
     c->admin = a;
-    c->runner.context.site = admin_site(a);
+    c->runner.context.site = a->site;
     c->runner.context.steps_max = PLANNING_STEPS_MAX;
     c->runner.args = admin_out_text(&c->args);
     c->runner.is_of_accounts = a->verb->flags & VERB_SHARES_ACCOUNTS;
     c->runner.is_local = !(a->verb->flags & (VERB_SHARES | VERB_SHARES_ACCOUNTS));
-    c->runner.caller = a->dry_run ? NULL : credentials_of(asker_loop(a->asker));
+    c->runner.caller = a->dry_run ? NULL : credentials_of(asker_loop(a->site.asker));
     c->runner.hooks = &hooks;
 }
 

@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <time.h>
 
+#include "admin/plans/member_index.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/files/stream.h"
@@ -180,6 +181,25 @@ void report_json(struct admin *a, struct str json)
     put(a, json, jw_raw, json);
 }
 
+void report_none(struct admin *a, const char *text)
+{
+    put(a, str_of(text), jw_raw, STR("null"));
+}
+
+void report_known(struct admin *a, bool is_known, int64_t value)
+{
+    if (is_known)
+        report_i64(a, value);
+    else
+        report_none(a, "-");
+}
+
+void report_labelled(struct admin *a, const char *label, const char *key, const char *value)
+{
+    report_field(a, label, key);
+    report_text(a, value);
+}
+
 void report_counted(struct admin *a, const char *label, const char *key, uint64_t value)
 {
     report_field(a, label, key);
@@ -203,7 +223,7 @@ void report_members(struct admin *a, const char *prefix, int name_width, const c
     size_t count = 0;
     for (const struct json *m = object->first; m; m = m->next)
         sorted[count++] = m;
-    qsort(sorted, count, sizeof *sorted, admin_by_key);
+    qsort(sorted, count, sizeof *sorted, member_compare);
     for (size_t i = 0; i < count; i++) {
         fputs(prefix, stdout);
         print_cell(a->report, -name_width, sorted[i]->key);
@@ -344,13 +364,6 @@ void admin_print_pretty(struct str json, FILE *to)
             fprintf(to, "\n%*s", (depth += opens) * INDENT, "");
     }
     fputc('\n', to);
-}
-
-int admin_by_key(const void *x, const void *y)
-{
-    struct str s = (*(const struct json *const *)x)->key, t = (*(const struct json *const *)y)->key;
-    int order = s.len > 0 && t.len > 0 ? memcmp(s.p, t.p, s.len < t.len ? s.len : t.len) : 0;
-    return order != 0 ? order : (s.len > t.len) - (s.len < t.len);
 }
 
 const char *admin_time(int64_t wall_ms, char text[32])

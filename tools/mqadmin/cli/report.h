@@ -35,7 +35,10 @@ void report_bool(struct admin *a, bool value);
 void report_time(struct admin *a, int64_t wall_ms);         /* people see admin_time */
 void report_node(struct admin *a, const struct json *node); /* part of an answer; NULL: empty, or null */
 void report_json(struct admin *a, struct str json);         /* a value that the verb has written itself */
-/* report_field and report_i64 in one. */
+void report_none(struct admin *a, const char *text);        /* people see the text, and programs null */
+void report_known(struct admin *a, bool is_known, int64_t value); /* the number, or else none: "-" */
+/* report_field and report_text, or report_i64, in one. */
+void report_labelled(struct admin *a, const char *label, const char *key, const char *value);
 void report_counted(struct admin *a, const char *label, const char *key, uint64_t value);
 /* A whole row, from the members of `object` that the keys of the columns name. */
 void report_row(struct admin *a, const struct json *object);
@@ -77,8 +80,6 @@ void admin_out_print(struct admin_out *o); /* with a newline */
 struct str admin_out_text(const struct admin_out *o);
 /* With line breaks and indentation, as RocketMQ prints it. */
 void admin_print_pretty(struct str json, FILE *to);
-/* For qsort of `const struct json *`, by their keys. */
-int admin_by_key(const void *x, const void *y);
 void admin_put_node(struct jw *w, const char *key, const struct json *node); /* nothing for NULL */
 /* "2026-01-31 12:00:00,123"; "" for 0 and less. */
 const char *admin_time(int64_t wall_ms, char text[32]);

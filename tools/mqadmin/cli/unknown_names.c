@@ -13,7 +13,7 @@ static bool lacks_topic(struct site site, const char *topic)
 {
     struct route *route = NULL;
     struct err ignored;
-    int rc = ask_route(site.asker, site.namesrv, topic, &route, &ignored);
+    int rc = site_route(site, topic, &route, &ignored);
     free(route);
     return rc == ERR_NO_ROUTE && !str_starts(str_of(topic), LIGHT_PREFIX); /* A light queue has no route. */
 }
@@ -40,10 +40,10 @@ static bool lacks_group(struct site site, const char *group)
 
 void unknown_names_note(struct admin *a)
 {
-    if (admin_has(a, 't') && lacks_topic(admin_site(a), admin_value(a, 't')))
+    if (admin_has(a, 't') && lacks_topic(a->site, admin_value(a, 't')))
         report_notice("no running broker has the topic %s; mqadmin topic list shows the names",
                       admin_value(a, 't'));
-    if (admin_has(a, 'g') && lacks_group(admin_site(a), admin_value(a, 'g')))
+    if (admin_has(a, 'g') && lacks_group(a->site, admin_value(a, 'g')))
         report_notice("no running broker has the group %s; mqadmin group list shows the names",
                       admin_value(a, 'g'));
 }

@@ -86,9 +86,9 @@ struct admin {
     char only_cluster[ROUTE_NAME_MAX];
     struct credentials *credentials;
     bool json, dry_run, help;
-    int64_t watch_s; /* 0: once */
-    int exit_status; /* set by a verb that succeeds and has bad news; 1 if a part was not done */
-    struct asker *asker;
+    int64_t watch_s;        /* 0: once */
+    int exit_status;        /* set by a verb that succeeds and has bad news; 1 if a part was not done */
+    struct site site;       /* It borrows `namesrv`. */
     struct report *report;  /* of report.c */
     struct admin_out *held; /* of dry_run.c: an array of the requests held back */
 };

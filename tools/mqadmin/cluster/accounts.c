@@ -6,12 +6,9 @@
 
 #define TEXT_MAX 4096u /* bytes of a list in a column */
 
-struct remoting_out *accounts_request(struct remoting_out *q, int32_t code, const char *key, struct str value)
+struct remoting_out accounts_request(int32_t code, const char *key, struct str value)
 {
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    if (value.len > 0)
-        remoting_put_str(q, key, value);
-    return q;
+    return value.len > 0 ? request_with(code, key, value) : request_of(code);
 }
 
 int accounts_load(struct admin *a, const struct route_broker *b, struct remoting_out *q,
@@ -19,16 +16,11 @@ int accounts_load(struct admin *a, const struct route_broker *b, struct remoting
 {
     struct answer r;
     *doc = NULL;
-    int rc = admin_ask_group(a, b, q, &r, err);
+    int rc = site_ask_group(a->site, b, q, STR(""), &r, err);
     if (rc != 0 || answer_body(&r).len > 0)
         return rc != 0 ? rc : site_parse(&r, doc, err);
     answer_release(&r);
     return 0;
-}
-
-const struct json *accounts_first(const struct json *list)
-{
-    return list ? list->first : NULL;
 }
 
 /* There is a line for each request. */
@@ -76,7 +68,7 @@ void accounts_report_list(struct admin *a, const struct json *list, const char *
 {
     char text[TEXT_MAX] = "";
     size_t len = 0;
-    for (const struct json *item = accounts_first(list); item && len < sizeof text; item = item->next)
+    for (const struct json *item = list ? list->first : NULL; item && len < sizeof text; item = item->next)
         len += (size_t)snprintf(text + len, sizeof text - len, "%s%.*s", len ? "," : "", (int)item->text.len,
                                 item->text.p);
     if (a->json)
@@ -88,8 +80,8 @@ void accounts_report_list(struct admin *a, const struct json *list, const char *
 int accounts_load_user(struct admin *a, const struct route_broker *b, struct str name, bool with_password,
                        struct json_doc **doc, struct err *err)
 {
-    struct remoting_out q;
-    int rc = accounts_load(a, b, accounts_request(&q, AUTH_GET_USER, "username", name), doc, err);
+    struct remoting_out q = accounts_request(AUTH_GET_USER, "username", name);
+    int rc = accounts_load(a, b, &q, doc, err);
     if (rc == 0 && !*doc)
         return err_set(err, ERR_IO, "%s has no user %.*s", b->replicas[0].address, (int)name.len, name.p);
     if (rc == 0 && with_password && json_get_str(json_root(*doc), "password").len == 0)

@@ -13,9 +13,8 @@
 #define ACCOUNTS_CHANGES (VERB_CHANGES | VERB_OF_CLUSTER | VERB_SHARES_ACCOUNTS)
 #define ACCOUNTS_READS   (VERB_READS | VERB_OF_CLUSTER)
 
-/* Begins *q with this field, unless its value is empty, and returns q. */
-struct remoting_out *accounts_request(struct remoting_out *q, int32_t code, const char *key,
-                                      struct str value);
+/* As request_with, but an empty value is left out. */
+struct remoting_out accounts_request(int32_t code, const char *key, struct str value);
 /* json_free(*doc), also after an error. It is NULL when the answer has no body, which means "there is none". */
 int accounts_load(struct admin *a, const struct route_broker *b, struct remoting_out *q,
                   struct json_doc **doc, struct err *err) MUSTCHECK;
@@ -31,7 +30,6 @@ int accounts_refuse_empty(const struct admin *a, char letter, struct err *err) M
 /* A member for the value of an option that is a list with commas; nothing for NULL. */
 void accounts_put_list_option(struct jw *w, const char *key, const char *list);
 
-const struct json *accounts_first(const struct json *list); /* NULL for NULL */
 /* People see "a,b"; JSON has the list. */
 void accounts_report_list(struct admin *a, const struct json *list, const char *if_empty);
 void accounts_report_broker(struct admin *a, const struct route_broker *b);

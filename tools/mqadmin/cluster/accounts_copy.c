@@ -18,7 +18,7 @@ static int put_copy(struct admin *a, struct remoting_out *q, const struct json *
     struct admin_out body;
     admin_out_begin(&body);
     jw_node(&body.w, item);
-    int rc = admin_tell(a, to, q, admin_out_text(&body), err);
+    int rc = site_ask_address(a->site, to, q, admin_out_text(&body), NULL, err);
     bld_drop(&body.text);
     if (rc == 0)
         report_done(a, to, "copy %s of %.*s from %s to %s success.", what, (int)name.len, name.p,
@@ -29,12 +29,12 @@ static int put_copy(struct admin *a, struct remoting_out *q, const struct json *
 static int copy_rules(struct admin *a, struct str subject, struct err *err)
 {
     struct route_broker from = broker_of(a, 'f');
-    struct remoting_out q;
     struct json_doc *doc;
-    int rc = accounts_load(a, &from, accounts_request(&q, AUTH_GET_ACL, "subject", subject), &doc, err);
+    struct remoting_out q = accounts_request(AUTH_GET_ACL, "subject", subject);
+    int rc = accounts_load(a, &from, &q, &doc, err);
+    q = accounts_request(AUTH_CREATE_ACL, "subject", subject);
     if (doc)
-        rc = put_copy(a, accounts_request(&q, AUTH_CREATE_ACL, "subject", subject), json_root(doc), "acl",
-                      err);
+        rc = put_copy(a, &q, json_root(doc), "acl", err);
     json_free(doc);
     return rc;
 }
@@ -43,7 +43,6 @@ static int copy_rules(struct admin *a, struct str subject, struct err *err)
 static int copy_user(struct admin *a, struct str name, struct err *err)
 {
     struct route_broker from = broker_of(a, 'f'), to = broker_of(a, 't');
-    struct remoting_out q;
     struct json_doc *user, *there = NULL;
     int rc = accounts_load_user(a, &from, name, true, &user, err);
     for (const struct json *role = rc == 0 ? site_first(user, "roles") : NULL; role && rc == 0;
@@ -52,9 +51,9 @@ static int copy_user(struct admin *a, struct str name, struct err *err)
         snprintf(subject, sizeof subject, "Role:%.*s", (int)role->text.len, role->text.p);
         rc = copy_rules(a, str_of(subject), err);
     }
-    rc = rc != 0 ? rc
-                 : accounts_load(a, &to, accounts_request(&q, AUTH_GET_USER, "username", name), &there, err);
-    accounts_request(&q, there ? AUTH_UPDATE_USER : AUTH_CREATE_USER, "username", name);
+    struct remoting_out q = accounts_request(AUTH_GET_USER, "username", name);
+    rc = rc != 0 ? rc : accounts_load(a, &to, &q, &there, err);
+    q = accounts_request(there ? AUTH_UPDATE_USER : AUTH_CREATE_USER, "username", name);
     rc = rc != 0 ? rc : put_copy(a, &q, json_root(user), "user", err);
     json_free(user);
     json_free(there);
@@ -73,9 +72,9 @@ static int copy_each(struct admin *a, char letter, int32_t list_code, const char
         return rc;
     }
     struct route_broker from = broker_of(a, 'f');
-    struct remoting_out q;
     struct json_doc *doc;
-    rc = accounts_load(a, &from, accounts_request(&q, list_code, NULL, STR("")), &doc, err);
+    struct remoting_out q = accounts_request(list_code, NULL, STR(""));
+    rc = accounts_load(a, &from, &q, &doc, err);
     for (const struct json *item = doc ? json_root(doc)->first : NULL; item && rc == 0; item = item->next)
         if (json_get_str(item, key).len > 0)
             rc = copy(a, json_get_str(item, key), err);

@@ -85,9 +85,8 @@ static const struct admin_verb delete_acl_verb = {
 
 static void report_acl(struct admin *a, const struct route_broker *b, const struct json *acl)
 {
-    for (const struct json *policy = accounts_first(json_get(acl, "policies")); policy;
-         policy = policy->next) {
-        for (const struct json *rule = accounts_first(json_get(policy, "entries")); rule; rule = rule->next) {
+    for (const struct json *policy = json_first(acl, "policies"); policy; policy = policy->next) {
+        for (const struct json *rule = json_first(policy, "entries"); rule; rule = rule->next) {
             report_str(a, json_get_str(acl, "subject"));
             report_str(a, json_get_str(policy, "policyType"));
             report_str(a, json_get_str(rule, "resource"));
@@ -126,8 +125,8 @@ static int show_all_rules(struct admin *a, const char *key, struct remoting_out 
 
 int acl_report(struct admin *a, const char *key, const char *subject, struct err *err)
 {
-    struct remoting_out q;
-    accounts_request(&q, subject ? AUTH_GET_ACL : AUTH_LIST_ACL, "subject", str_of(subject));
+    struct remoting_out q =
+        accounts_request(subject ? AUTH_GET_ACL : AUTH_LIST_ACL, "subject", str_of(subject));
     return show_all_rules(a, key, &q, err);
 }
 
@@ -138,10 +137,8 @@ static int get_acl(struct admin *a, struct err *err)
 
 static int list_acl(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    accounts_request(&q, AUTH_LIST_ACL, "subjectFilter", str_of(admin_value(a, 's')));
-    if (admin_has(a, 'r'))
-        remoting_put_str(&q, "resourceFilter", str_of(admin_value(a, 'r')));
+    struct remoting_out q = accounts_request(AUTH_LIST_ACL, "subjectFilter", str_of(admin_value(a, 's')));
+    admin_put_option(a, &q, "resourceFilter", 'r');
     return show_all_rules(a, NULL, &q, err);
 }
 

@@ -96,7 +96,7 @@ static void list_replica(struct admin *a, const struct route_broker *b, const st
 {
     struct runtime_info info;
     struct err err;
-    if (runtime_info_ask(admin_site(a), r->address, &info, &err) == ERR_IO)
+    if (runtime_info_ask(a->site, r->address, &info, &err) == ERR_IO)
         *refusal = err;
     report_text(a, b->cluster);
     report_text(a, b->name);
@@ -139,7 +139,7 @@ static int cluster_list(struct admin *a, struct err *err)
     report_exposed(a, exposed);
     free(c);
     struct err which;
-    if (absent_check(admin_site(a), admin_value(a, 'c'), NULL, &which) != 0)
+    if (absent_check(a->site, admin_value(a, 'c'), NULL, &which) != 0)
         report_note(a, "\n%s\n", which.text);
     return 0;
 }
@@ -160,7 +160,7 @@ static int show_figures(struct admin *a, const struct route_broker *b, const str
 {
     static const struct column columns[] = {{NULL, "address", 0}, {NULL, "runtime", 0}, {0}};
     struct runtime_info info;
-    int rc = runtime_info_ask(admin_site(a), r->address, &info, err);
+    int rc = runtime_info_ask(a->site, r->address, &info, err);
     if (rc != 0)
         return rc;
     char prefix[sizeof r->address + 1] = "";
@@ -192,17 +192,10 @@ static const struct admin_verb broker_status_verb = {"brokerStatus",
 
 static int clean(struct admin *a, int32_t code, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
-    struct route *groups = NULL;
-    int rc = admin_has(a, 'b') ? admin_targets(a, &groups, err)
-                               : admin_cluster_named(a, admin_value(a, 'c'), &groups, err);
-    rc = rc != 0 ? rc : each_group(a, groups, each_tell, &(struct errand){.q = &q}, err);
-    if (rc == 0) {
-        report_field(a, "", "result");
-        report_text(a, "success");
-    }
-    free(groups);
+    struct remoting_out q = request_of(code);
+    int rc = each_chosen(a, each_tell, &(struct errand){.q = &q}, err);
+    if (rc == 0)
+        report_labelled(a, "", "result", "success");
     return rc;
 }
 

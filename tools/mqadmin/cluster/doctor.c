@@ -8,7 +8,6 @@
 
 #include "admin/support/bundle.h"
 #include "common/base/escape.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
 #define EXIT_WARNING  3
@@ -69,7 +68,7 @@ static int doctor(struct admin *a, struct err *err)
     rc = rc != 0 ? rc
                  : admin_quantity(a, 'B', "hours", DOCTOR_BACKUP_HOURS, 1, DOCTOR_BACKUP_HOURS_MAX,
                                   &backup_hours, err);
-    rc = rc != 0 ? rc : doctor_facts_collect(admin_site(a), admin_value(a, 'c'), &facts, err);
+    rc = rc != 0 ? rc : doctor_facts_collect(a->site, admin_value(a, 'c'), &facts, err);
     if (rc != 0)
         return rc;
     struct doctor_report report = doctor_examine(&facts, backup_hours);
@@ -127,7 +126,7 @@ static int support_bundle(struct admin *a, struct err *err)
 {
     struct admin_out json;
     admin_out_begin(&json);
-    struct bundle bundle = {admin_site(a), admin_value(a, 'c'), &json.w, ADMIN_OUT_MAX / 2, print_gap};
+    struct bundle bundle = {a->site, admin_value(a, 'c'), &json.w, ADMIN_OUT_MAX / 2, print_gap};
     jw_object(&json.w);
     int rc = bundle_put_cluster(&bundle, err);
     jw_end_object(&json.w);

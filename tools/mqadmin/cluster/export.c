@@ -1,6 +1,7 @@
 /* export.c - exportMetadata, exportMetrics: what users have made in a cluster and how much they use it, as files. */
 #include "admin/listing.h"
 #include "admin/plans/definitions.h"
+#include "admin/plans/member_index.h"
 #include "admin/status.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -45,9 +46,8 @@ static void release_configs(struct configs *c)
 static int load(struct admin *a, const struct route_broker *b, int32_t code, struct json_doc **out,
                 struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
-    return admin_group_json(a, b, &q, out, err);
+    struct remoting_out q = request_of(code);
+    return site_group_json(a->site, b, &q, out, err);
 }
 
 static int add_metadata(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
@@ -55,8 +55,8 @@ static int add_metadata(struct admin *a, const struct route_broker *b, void *arg
     struct metadata *m = arg;
     struct json_doc *system, *topics = NULL, *groups = NULL;
     int rc = load(a, b, GET_SYSTEM_TOPIC_LIST_FROM_BROKER, &system, err);
-    rc = rc != 0 ? rc : listing_of_group(admin_site(a), b, GET_ALL_TOPIC_CONFIG, &topics, err);
-    rc = rc != 0 ? rc : listing_of_group(admin_site(a), b, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &groups, err);
+    rc = rc != 0 ? rc : listing_of_group(a->site, b, GET_ALL_TOPIC_CONFIG, &topics, err);
+    rc = rc != 0 ? rc : listing_of_group(a->site, b, GET_ALL_SUBSCRIPTIONGROUP_CONFIG, &groups, err);
     for (const struct json *t = site_first(topics, "topicConfigTable"); t; t = t->next)
         if (is_users_topic(a, t->key, system))
             add_config(&m->topics, t);
@@ -94,7 +94,7 @@ static void put_joined(struct jw *w, const struct json *const *same, uint32_t co
 static void put_configs(struct jw *w, const char *key, struct configs *c)
 {
     if (c->count > 0)
-        qsort(c->at, c->count, sizeof c->at[0], admin_by_key);
+        qsort(c->at, c->count, sizeof c->at[0], member_compare);
     jw_put_object(w, key);
     for (uint32_t first = 0, end = 0; first < c->count; first = end) {
         while (end < c->count && str_eq(c->at[end]->key, c->at[first]->key))
@@ -170,13 +170,11 @@ static void put_flows(struct jw *w, const char *key, const char *const keys[FLOW
 static void load_flow(struct admin *a, const struct route_broker *b, const char *topic, enum flow flow,
                       struct traffic *t)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, VIEW_BROKER_STATS_DATA, 0, false);
-    remoting_put_str(&q, "statsName", STR("TOPIC_PUT_NUMS"));
+    struct remoting_out q = request_with(VIEW_BROKER_STATS_DATA, "statsName", STR("TOPIC_PUT_NUMS"));
     remoting_put_str(&q, "statsKey", str_of(topic));
     struct json_doc *doc;
     struct err err;
-    if (admin_group_json(a, b, &q, &doc, &err) != 0)
+    if (site_group_json(a->site, b, &q, &doc, &err) != 0)
         return;
     t->per_second[flow] = json_double(json_get(json_get(json_root(doc), "statsMinute"), "tps"), 0);
     t->per_day[flow] = json_double(json_get(json_get(json_root(doc), "statsDay"), "sum"), 0);
@@ -206,12 +204,11 @@ static void put_client_kinds(struct admin *a, const struct route_broker *b, cons
     char kinds[CLIENT_KINDS_MAX][64], version[RELEASE_NAME_SIZE];
     uint32_t count = 0;
     for (uint32_t i = 0; i < groups->count; i++) {
-        struct remoting_out q;
-        remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
+        struct remoting_out q = request_of(GET_CONSUMER_CONNECTION_LIST);
         remoting_put_str(&q, "consumerGroup", groups->at[i]->key);
         struct json_doc *doc;
         struct err err;
-        if (admin_group_json(a, b, &q, &doc, &err) == ERR_TIMEOUT)
+        if (site_group_json(a->site, b, &q, &doc, &err) == ERR_TIMEOUT)
             return;
         for (const struct json *c = site_first(doc, "connectionSet"); c && count < CLIENT_KINDS_MAX;
              c = c->next) {
@@ -256,7 +253,7 @@ static int add_metrics(struct admin *a, const struct route_broker *b, void *metr
 {
     struct metadata made = {0};
     struct runtime_info info;
-    int rc = runtime_info_ask_group(admin_site(a), b, &info, err);
+    int rc = runtime_info_ask_group(a->site, b, &info, err);
     rc = rc != 0 ? rc : add_metadata(a, b, &made, err);
     if (rc == 0)
         put_broker(a, b, &info, &made, metrics);

@@ -13,9 +13,8 @@
 
 static int load_ha(struct admin *a, const char *address, struct json_doc **out, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_HA_STATUS, 0, false);
-    return admin_address_json(a, address, &q, out, err);
+    struct remoting_out q = request_of(GET_BROKER_HA_STATUS);
+    return site_address_json(a->site, address, &q, out, err);
 }
 
 static void print_member(struct admin *a, const char *label, const struct json *object, const char *key)
@@ -46,7 +45,7 @@ static void print_leader(struct admin *a, const char *address, const struct json
                                             {0}};
     struct replica_status raft;
     struct err ignored; /* RocketMQ's brokers lack the request, and have no standbys. */
-    (void)!status_ask(admin_site(a), address, NULL, &raft, &ignored);
+    (void)!status_ask(a->site, address, NULL, &raft, &ignored);
     report_note(a, "\n#MasterAddr\t%s\n", address);
     print_member(a, "#MasterCommitLogMaxOffset\t", json_root(doc), "masterCommitLogMaxOffset");
     report_note(a, "#SlaveNum\t%u\n", json_count(json_get(json_root(doc), "haConnectionInfo")));
@@ -141,7 +140,7 @@ static int show_set(struct admin *a, const struct route_broker *b, void *arg, st
         return err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker named %s", admin_value(a, 'b'));
     struct replica_status raft;
     struct json_doc *ha = NULL;
-    int rc = status_ask(admin_site(a), b->replicas[0].address, NULL, &raft, err);
+    int rc = status_ask(a->site, b->replicas[0].address, NULL, &raft, err);
     rc = rc != 0 ? rc : load_ha(a, b->replicas[0].address, &ha, err);
     if (rc == 0 && !json_get_bool(json_root(ha), "master", false))
         rc = err_set(err, ERR_NOT_LEADER, "the nameserver knows no leader of %s just now", b->name);
@@ -181,10 +180,9 @@ static int get_controller_metadata(struct admin *a, struct err *err)
                   {"#ControllerLeaderId\t", "controllerLeaderId"},
                   {"#ControllerLeaderAddress\t", "controllerLeaderAddress"},
                   {NULL, "peers"}};
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, CONTROLLER_GET_METADATA_INFO, 0, false);
+    struct remoting_out q = request_of(CONTROLLER_GET_METADATA_INFO);
     struct answer r;
-    int rc = ask_ok(a->asker, admin_value(a, 'a'), &q, NULL, 0, &r, err);
+    int rc = ask_ok(a->site.asker, admin_value(a, 'a'), &q, NULL, 0, &r, err);
     if (rc != 0)
         return rc;
     for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {

@@ -25,10 +25,10 @@ static int ask_target(struct admin *a, struct join *j, struct err *err)
 {
     struct json_doc *doc;
     char cluster[ROUTE_NAME_MAX];
-    int rc = catalogue_status_load(admin_site(a), j->target->brokers, true, &doc, err);
+    int rc = catalogue_status_load(a->site, j->target->brokers, true, &doc, err);
     if (rc != 0 && rc != ERR_UNSUPPORTED)
         return rc;
-    const struct json *status = doc ? json_root(doc) : NULL;
+    const struct json *status = json_root(doc);
     j->own_id = cluster_id_parse(json_get_str(status, FIELD_CLUSTER_ID));
     j->is_excluded = json_get_bool(status, "excluded", false);
     bool is_named = str_copy(json_get_str(status, "name"), j->name, sizeof j->name) && j->name[0] &&
@@ -63,9 +63,8 @@ static int find_id(struct admin *a, struct join *j, struct err *err)
     uint32_t kept = 0;
     for (uint32_t i = 0; i < c->broker_count; i++) {
         uint64_t id = 0;
-        int rc = strcmp(c->brokers[i].name, j->name) == 0
-                     ? check_name(a, j, &c->brokers[i], err)
-                     : cluster_id_ask(admin_site(a), &c->brokers[i], &id, err);
+        int rc = strcmp(c->brokers[i].name, j->name) == 0 ? check_name(a, j, &c->brokers[i], err)
+                                                          : cluster_id_ask(a->site, &c->brokers[i], &id, err);
         if (rc != 0)
             return rc;
         if (id == 0 || (wanted != 0 && id != wanted))
@@ -112,9 +111,9 @@ static int show_kind(struct admin *a, const struct join *j, const struct kind *k
     uint32_t count = j->cluster->broker_count;
     struct json_doc *own = NULL, **theirs = mem_new(count, sizeof(struct json_doc *));
     struct member_index *indexes = mem_new(count, sizeof *indexes);
-    int rc = listing_of_group(admin_site(a), j->target->brokers, kind->code, &own, err);
+    int rc = listing_of_group(a->site, j->target->brokers, kind->code, &own, err);
     for (uint32_t i = 0; i < count && rc == 0; i++) {
-        rc = listing_of_group(admin_site(a), &j->cluster->brokers[i], kind->code, &theirs[i], err);
+        rc = listing_of_group(a->site, &j->cluster->brokers[i], kind->code, &theirs[i], err);
         if (rc == 0)
             indexes[i] = member_index_of(site_first(theirs[i], kind->table));
     }
@@ -140,10 +139,9 @@ static int show_kind(struct admin *a, const struct join *j, const struct kind *k
 
 static int show_users(struct admin *a, const struct join *j, struct err *err)
 {
-    struct remoting_out q;
     struct json_doc *doc;
-    remoting_request(&q, REMOTING_JSON, AUTH_LIST_USER, 0, false);
-    int rc = admin_group_json(a, j->target->brokers, &q, &doc, err);
+    struct remoting_out q = request_of(AUTH_LIST_USER);
+    int rc = site_group_json(a->site, j->target->brokers, &q, &doc, err);
     for (const struct json *user = doc ? json_root(doc)->first : NULL; user; user = user->next)
         show_row(a, "keeps", "User:", json_get_str(user, "username"),
                  "on this group, unless the cluster has revoked it or has another password");
@@ -160,12 +158,9 @@ static int show_plan(struct admin *a, const struct join *j, struct err *err)
          "the cluster's clients use its queues and read its messages, and keys may move", ""},
         {OBJECT_GROUP, "subscriptionGroupTable", GET_ALL_SUBSCRIPTIONGROUP_CONFIG,
          "the cluster's settings may replace its own", "on this group"}};
-    report_field(a, "Broker group:  ", "brokerName");
-    report_text(a, j->name);
-    report_field(a, "Its cluster:   ", "before");
-    report_text(a, cluster_id_text(j->own_id).text);
-    report_field(a, "Joins:         ", "after");
-    report_text(a, cluster_id_text(j->id).text);
+    report_labelled(a, "Broker group:  ", "brokerName", j->name);
+    report_labelled(a, "Its cluster:   ", "before", cluster_id_text(j->own_id).text);
+    report_labelled(a, "Joins:         ", "after", cluster_id_text(j->id).text);
     report_table(a, "changes", columns);
     int rc = 0;
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds && rc == 0; i++)
@@ -180,7 +175,7 @@ static bool has_met(struct admin *a, const struct route_broker *group, const cha
 {
     struct json_doc *doc;
     struct err why;
-    if (catalogue_status_load(admin_site(a), group, true, &doc, &why) != 0)
+    if (catalogue_status_load(a->site, group, true, &doc, &why) != 0)
         return false;
     bool has = json_get_str(json_root(doc), "obstacle").len > 0;
     for (const struct json *m = json_first(json_root(doc), "groups"); m; m = m->next) {
@@ -199,7 +194,7 @@ static int await_meeting(struct admin *a, const struct join *j, struct err *err)
     for (int attempt = 0; attempt < MEET_ATTEMPTS; attempt++) {
         if (has_met(a, j->target->brokers, member->name) && has_met(a, member, j->name))
             return 0;
-        asker_pause(admin_site(a).asker, MEET_PAUSE_MS);
+        asker_pause(a->site.asker, MEET_PAUSE_MS);
     }
     return err_set(err, ERR_TIMEOUT, "%s has the cluster's id, but has not met %s yet: run mqadmin doctor",
                    j->name, member->name);
@@ -208,10 +203,8 @@ static int await_meeting(struct admin *a, const struct join *j, struct err *err)
 static int apply(struct admin *a, const struct join *j, struct err *err)
 {
     struct cluster_id_text id = cluster_id_text(j->id);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, CLUSTER_JOIN, 0, false);
-    remoting_put_str(&q, FIELD_CLUSTER_ID, str_of(id.text));
-    int rc = admin_tell_group(a, j->target->brokers, &q, STR(""), err);
+    struct remoting_out q = request_with(CLUSTER_JOIN, FIELD_CLUSTER_ID, str_of(id.text));
+    int rc = site_ask_group(a->site, j->target->brokers, &q, STR(""), NULL, err);
     rc = rc != 0 ? rc : await_meeting(a, j, err);
     if (rc == 0)
         report_note(a, "Done. mqadmin doctor shows where the groups differ now.\n");

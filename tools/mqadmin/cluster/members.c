@@ -7,8 +7,8 @@
 #include "common/base/escape.h"
 #include "common/protocol/codes.h"
 #include "tools/mqadmin/cli/ask.h"
-#include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/raft.h"
+#include "tools/mqadmin/cluster/site_survey.h"
 
 #define POLL_MS      100u
 #define TELL_MS      2000u  /* a change that takes longer says what it waits for */
@@ -17,58 +17,20 @@
 #define WAIT_S       3600
 #define WAIT_MAX_S   (7 * 86400)
 
-struct progress {
-    bool done;
-    bool was_member; /* by any answer so far, the replica to be removed */
-    char waits_for[128];
-};
-
 static const struct admin_verb add_standby_verb;
 
-static int read_progress(struct answer *r, struct progress *out, struct err *err)
+static int ask_change(struct admin *a, const char *address, struct site_progress *out, struct err *err)
 {
-    struct json_doc *doc;
-    int rc = site_parse(r, &doc, err);
-    if (rc != 0)
-        return rc;
-    out->done = json_get_bool(json_root(doc), "done", false);
-    out->was_member |= json_get_bool(json_root(doc), "wasMember", true);
-    if (!str_copy(json_get_str(json_root(doc), "waitsFor"), out->waits_for, sizeof out->waits_for))
-        out->waits_for[0] = '\0';
-    json_free(doc);
-    return 0;
-}
-
-/*
- * ERR_INVALID: refused for good. ERR_BUSY: for now. ERR_NO_PERMISSION: not with our key.
- * Other errors: no leader has answered.
- */
-static int ask_change(struct admin *a, const char *address, struct progress *out, struct err *err)
-{
-    struct remoting_out q;
-    struct answer r;
-    remoting_request(&q, REMOTING_JSON, RAFT_MEMBERS, 0, false);
+    struct remoting_out q = request_of(RAFT_MEMBERS);
     if (admin_has(a, 'a'))
         remoting_put_str(&q, a->verb == &add_standby_verb ? "addStandby" : "add",
                          str_of(admin_value(a, 'a')));
-    if (admin_has(a, 'r'))
-        remoting_put_str(&q, "remove", str_of(admin_value(a, 'r')));
-    int rc = ask(a->asker, address, &q, NULL, 0, &r, err);
-    if (rc != 0)
-        return rc;
-    if (r.code == RC_SUCCESS)
-        return read_progress(&r, out, err);
-    bool for_good = r.code == RC_INVALID_PARAMETER || r.code == RC_NOT_SUPPORTED;
-    rc = for_good ? ERR_INVALID : r.code == RC_SYSTEM_BUSY ? ERR_BUSY : ERR_AGAIN;
-    if (r.code == RC_NO_PERMISSION)
-        rc = ERR_NO_PERMISSION;
-    err_set(err, rc, "%s refuses: %.*s", address, (int)r.remark.len, r.remark.len > 0 ? r.remark.p : "");
-    answer_release(&r);
-    return rc;
+    admin_put_option(a, &q, "remove", 'r');
+    return site_ask_progress(a, address, &q, out, err);
 }
 
 /* The replicas are looked up each time: those that were there at first may have left. */
-static int ask_group(struct admin *a, struct progress *out, struct err *err)
+static int ask_group(struct admin *a, struct site_progress *out, struct err *err)
 {
     struct addresses replicas;
     int rc = admin_find_replicas(a, &replicas, err);
@@ -84,7 +46,7 @@ static int ask_group(struct admin *a, struct progress *out, struct err *err)
 
 static int ask_until_done(struct admin *a, uint64_t wait_ms, bool *was_member, struct err *err)
 {
-    struct progress now = {0}, told = {0};
+    struct site_progress now = {0}, told = {0};
     uint64_t begun_ms = clock_mono_ms(), heard_ms = begun_ms;
     for (bool first = true;; first = false) {
         int rc = ask_group(a, &now, err);
@@ -103,8 +65,7 @@ static int ask_until_done(struct admin *a, uint64_t wait_ms, bool *was_member, s
             escape_fprintf(stderr, "waiting for %s\n", now.waits_for);
             told = now;
         }
-        while (clock_mono_ms() < now_ms + POLL_MS)
-            loop_turn(asker_loop(a->asker), POLL_MS);
+        asker_pause(a->site.asker, POLL_MS);
     }
 }
 
@@ -117,7 +78,7 @@ static bool removes_standby(struct admin *a)
         return false;
     for (uint32_t i = 0; i < replicas.count; i++) {
         struct replica_status status;
-        if (status_ask(admin_site(a), replicas.at[i], NULL, &status, &ignored) != 0)
+        if (status_ask(a->site, replicas.at[i], NULL, &status, &ignored) != 0)
             continue;
         json_free(status.doc);
         return admin_has(a, 'r') && replica_status_member(&status, admin_value(a, 'r'))->is_standby;
@@ -151,15 +112,18 @@ static int change_replicas(struct admin *a, struct err *err)
     return 0;
 }
 
+#define STAYING_OPTION {'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"}
+#define GROUP_OPTION   {'g', "brokerName", OPT_VALUE, "name of the group, with -n"}
+#define ADD_OPTION     {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"}
+#define REMOVE_OPTION  {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"}
+#define WAIT_OPTION    {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}
+
 static const struct admin_verb add_replica_verb = {
     "addReplica",
     "Add a replica to a running group; it votes when it has caught up",
     change_replicas,
     VERB_CHANGES,
-    {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
-     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
-     {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
-     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
+    {STAYING_OPTION, GROUP_OPTION, ADD_OPTION, WAIT_OPTION}};
 
 static const struct admin_verb add_standby_verb = {
     "addStandby",
@@ -167,30 +131,23 @@ static const struct admin_verb add_standby_verb = {
     change_replicas,
     VERB_CHANGES,
     {{'b', "brokerAddr", OPT_VALUE, "address of a replica of the group"},
-     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
-     {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
-     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
+     GROUP_OPTION,
+     ADD_OPTION,
+     WAIT_OPTION}};
 
 static const struct admin_verb remove_replica_verb = {
     "removeReplica",
     "Take a replica or a standby out of a running group",
     change_replicas,
     VERB_CHANGES,
-    {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
-     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
-     {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"},
-     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
+    {STAYING_OPTION, GROUP_OPTION, REMOVE_OPTION, WAIT_OPTION}};
 
 static const struct admin_verb replace_replica_verb = {
     "replaceReplica",
     "Add a replica and, when it has caught up, take another one out",
     change_replicas,
     VERB_CHANGES,
-    {{'b', "brokerAddr", OPT_VALUE, "address of a replica that stays in the group"},
-     {'g', "brokerName", OPT_VALUE, "name of the group, with -n"},
-     {'a', "add", OPT_REQUIRED, "n3-host:port: the new replica, as in its dLegerPeers"},
-     {'r', "remove", OPT_REQUIRED, "n0, n1, ...: the replica that leaves"},
-     {'w', "wait", OPT_VALUE, "seconds to wait; the change continues regardless (3600)"}}};
+    {STAYING_OPTION, GROUP_OPTION, ADD_OPTION, REMOVE_OPTION, WAIT_OPTION}};
 
 const struct admin_subject members_verbs = {
     "Members of a group",

@@ -12,8 +12,7 @@
 
 static void about_key(struct remoting_out *q, int32_t code, const char *namespace, const char *key)
 {
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(q, "namespace", str_of(namespace));
+    *q = request_with(code, "namespace", str_of(namespace));
     remoting_put_str(q, "key", str_of(key));
 }
 
@@ -65,30 +64,20 @@ static const struct admin_verb delete_kv_config_verb = {
 
 /* ---- updateOrderConf ---- */
 
-static int namesrv_get_order(struct admin *a, char **out, struct err *err)
+static int show_order(struct admin *a, struct err *err)
 {
     struct remoting_out q;
     about_key(&q, GET_KV_CONFIG, ORDER_NAMESPACE, admin_value(a, 't'));
     struct answer r;
-    int rc = admin_ask_namesrv(a, &q, &r, err);
+    int rc = site_ask_namesrv(a->site, &q, &r, err);
     if (rc != 0)
         return rc;
-    struct str value = answer_str(&r, "value");
-    *out = mem_copy(value.p, value.len);
-    answer_release(&r);
-    return 0;
-}
-
-static int show_order(struct admin *a, struct err *err)
-{
-    char *order;
-    int rc = namesrv_get_order(a, &order, err);
-    if (rc != 0)
-        return rc;
-    report_note(a, "get orderConf success. topic=[%s], orderConf=[%s]\n", admin_value(a, 't'), order);
+    struct str order = answer_str(&r, "value");
+    report_note(a, "get orderConf success. topic=[%s], orderConf=[%.*s]\n", admin_value(a, 't'),
+                (int)order.len, order.p ? order.p : "");
     report_field(a, NULL, "orderConf");
-    report_text(a, order);
-    free(order);
+    report_str(a, order);
+    answer_release(&r);
     return 0;
 }
 
@@ -147,14 +136,12 @@ static int change_write_perm(struct admin *a, int32_t code, const char *what, co
                              struct err *err)
 {
     const char *broker = admin_value(a, 'b');
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(&q, "brokerName", str_of(broker));
+    struct remoting_out q = request_with(code, "brokerName", str_of(broker));
     int rc = 0;
     for (uint32_t i = 0; i < a->namesrv.count; i++) {
         const char *address = a->namesrv.at[i];
         struct answer r;
-        if (ask_ok(a->asker, address, &q, NULL, 0, &r, err) == 0)
+        if (ask_ok(a->site.asker, address, &q, NULL, 0, &r, err) == 0)
             report_done(a, address, "%s write perm of broker[%s] in name server[%s] OK, %lld", what, broker,
                         address, (long long)answer_i64(&r, count_field, 0));
         else
@@ -193,10 +180,10 @@ static void tell_brokers(struct admin *a, struct remoting_out *q)
 {
     struct route *cluster;
     struct err why;
-    if (admin_cluster_load(a, &cluster, &why) != 0)
+    if (site_brokers(a->site, &cluster, &why) != 0)
         return;
     for (uint32_t i = 0; i < cluster->broker_count; i++)
-        if (admin_tell_group(a, &cluster->brokers[i], q, STR(""), &why) == 0)
+        if (site_ask_group(a->site, &cluster->brokers[i], q, STR(""), NULL, &why) == 0)
             break;
     free(cluster);
 }
@@ -209,7 +196,7 @@ static int tell_nameservers(struct admin *a, struct remoting_out *q, bool *is_to
     for (uint32_t i = 0; i < a->namesrv.count; i++) {
         const char *address = a->namesrv.at[i];
         struct err why;
-        int failed = is_told[i] ? 0 : admin_tell(a, address, q, STR(""), &why);
+        int failed = is_told[i] ? 0 : site_ask_address(a->site, address, q, STR(""), NULL, &why);
         if (!failed && !is_told[i])
             report_done(a, address, "clear broker %s metadata from %s success!", broker, address);
         is_told[i] = !failed;
@@ -225,17 +212,17 @@ static int tell_nameservers(struct admin *a, struct remoting_out *q, bool *is_to
 static int forget_member(struct admin *a, const char *name, struct err *err)
 {
     struct route *running;
-    int rc = admin_cluster_load(a, &running, err);
+    int rc = site_brokers(a->site, &running, err);
     if (rc != 0)
         return rc;
-    struct cluster_members members = members_load(admin_site(a), running, STR(""), MEMBERS_ALL);
+    struct cluster_members members = members_load(a->site, running, STR(""), MEMBERS_ALL);
     const struct cluster_member *member = members_find(&members, str_of(name));
     const struct route_broker *source =
         member && member->is_absent ? members_running_for(&members, member) : NULL;
     struct share_object object = {.prefix = OBJECT_MEMBER, .name = name};
     if (!source)
         rc = ERR_NOT_FOUND;
-    else if (share_send(admin_site(a), source, &object, 1, NULL, err) != 0)
+    else if (share_send(a->site, source, &object, 1, NULL, err) != 0)
         rc = err_set(err, ERR_IO, "%s stays a member of its cluster: %s", name, err->text);
     members_release(&members);
     free(running);
@@ -246,10 +233,10 @@ static int forget_member(struct admin *a, const char *name, struct err *err)
 static int check_restored(struct admin *a, const char *name, struct err *err)
 {
     struct route *running;
-    int rc = admin_cluster_load(a, &running, err);
+    int rc = site_brokers(a->site, &running, err);
     if (rc != 0)
         return rc;
-    struct cluster_members members = members_load(admin_site(a), running, STR(""), MEMBERS_ALL);
+    struct cluster_members members = members_load(a->site, running, STR(""), MEMBERS_ALL);
     const struct cluster_member *lost = members_find(&members, str_of(name));
     for (uint32_t i = 0; lost && members.unconfirmed[0] && i < members.count && rc == 0; i++)
         if (members.at[i].is_absent && &members.at[i] != lost && members.at[i].catalogue == lost->catalogue)
@@ -269,14 +256,12 @@ static int clean_broker_metadata(struct admin *a, struct err *err)
     if (admin_has(a, 'b') || admin_has(a, 'l'))
         return err_set(err, ERR_INVALID, "-b, -l: a single or living replica is taken out by removeReplica");
     const char *broker = admin_value(a, 'g');
-    if (!admin_has(a, 'f') && retire_check_removal(admin_site(a), broker, err) != 0)
+    if (!admin_has(a, 'f') && retire_check_removal(a->site, broker, err) != 0)
         return err_set(err, err->code, "%s (--force skips this check of the order)", err->text);
     if (!admin_has(a, 'f') && check_restored(a, broker, err) != 0)
         return err->code;
     bool *is_told = mem_new(a->namesrv.count + 1, sizeof *is_told);
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, FORGET_BROKER, 0, false);
-    remoting_put_str(&q, "brokerName", str_of(broker));
+    struct remoting_out q = request_with(FORGET_BROKER, "brokerName", str_of(broker));
     int rc = admin_has(a, 'f') ? 0 : tell_nameservers(a, &q, is_told, err);
     if (rc == 0 || rc == ERR_NOT_FOUND) {
         int forgotten = forget_member(a, broker, err);

@@ -29,13 +29,9 @@ struct series {
 
 static int begin(struct probe *p, char count_letter, int64_t count_default, struct err *err)
 {
-    lmq_error e;
     int rc = admin_number(p->a, count_letter, count_default, 1, COUNT_MAX, &p->count, err);
     rc = rc != 0 ? rc : admin_quantity(p->a, 's', "bytes", SIZE_DEFAULT, 1, BODY_MAX, &p->size, err);
-    rc = rc != 0 ? rc : admin_start_client(p->a, &p->client, err);
-    if (rc == 0 && lmq_producer_new(p->client, "mqadmin_producer", &p->producer, &e) != LMQ_OK)
-        rc = admin_failed(&e, err);
-    return rc;
+    return rc != 0 ? rc : admin_start_producer(p->a, CLIENT_PLAIN, &p->client, &p->producer, err);
 }
 
 static void end(struct probe *p)
@@ -93,7 +89,7 @@ static int probe_topic(struct admin *a, const char *topic, char count_letter, in
 {
     struct probe p = {.a = a, .lists = true};
     struct route *route = NULL; /* asked for so that a misspelt name does not become a new topic */
-    int rc = ask_route(a->asker, &a->namesrv, topic, &route, err);
+    int rc = site_route(a->site, topic, &route, err);
     free(route);
     rc = rc != 0 ? rc : begin(&p, count_letter, count_default, err);
     if (rc == 0) {

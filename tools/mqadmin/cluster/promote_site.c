@@ -10,7 +10,6 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
-#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/site_survey.h"
@@ -121,13 +120,14 @@ static bool is_open(const struct promotion *p)
 static void advance(struct admin *a, const struct surveyed_group *g, struct promotion *p, uint64_t elapsed_ms)
 {
     struct promotion next = *p;
-    struct site_progress progress;
+    struct site_progress progress = {0};
     struct err err;
     plan_group(a, g, &next);
     p->serves = next.serves;
+    struct remoting_out q = request_with(RAFT_PROMOTE_SITE, "site", str_of(next.site));
     int rc = next.failure.code;
     if (is_open(&next))
-        rc = site_request(a, next.best->address, RAFT_PROMOTE_SITE, next.site, &progress, &err);
+        rc = site_ask_progress(a, next.best->address, &q, &progress, &err);
     else
         err = next.failure;
     if (rc == 0 && !p->serves)
@@ -149,7 +149,7 @@ static void carry_out(struct admin *a, struct site_survey *s, struct promotion *
         }
         if (open == 0)
             return;
-        site_pause(a);
+        asker_pause(a->site.asker, SITE_PAUSE_MS);
         site_survey_refresh(a, s);
     }
 }

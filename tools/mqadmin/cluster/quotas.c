@@ -10,9 +10,6 @@
 #include "tools/mqadmin/cli/planning.h"
 
 #define SUBJECT_OPTION {'s', "subject", OPT_REQUIRED, "Topic:NAME or User:NAME"}
-#define BROKER_OPTIONS                                     \
-    {'b', "brokerAddr", OPT_VALUE, "at this broker only"}, \
-        {'c', "clusterName", OPT_VALUE, "in this cluster only"}
 #define QUOTA_COLUMNS                                                                                   \
     {"#Subject", "subject", -32}, {"#Broker", "broker", -20}, {"#Messages/s", "messagesPerSecond", 11}, \
         {"#Bytes/s", "bytesPerSecond", 13}, {"#Connections", "connections", 12}
@@ -79,12 +76,10 @@ static const struct admin_verb delete_quota_verb = {"deleteQuota",
 static int list_group(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     (void)arg;
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_QUOTAS, 0, false);
-    if (admin_has(a, 's'))
-        remoting_put_str(&request, "subject", str_of(admin_value(a, 's')));
+    struct remoting_out request = request_of(GET_QUOTAS);
+    admin_put_option(a, &request, "subject", 's');
     struct json_doc *doc;
-    int rc = admin_group_json(a, broker, &request, &doc, err);
+    int rc = site_group_json(a->site, broker, &request, &doc, err);
     for (const struct json *row = site_first(doc, "quotas"); row; row = row->next)
         report_row(a, row);
     json_free(doc);
@@ -99,8 +94,7 @@ static int list_quotas(struct admin *a, struct err *err)
                                             {"#Exists", "exists", 0},
                                             {0}};
     struct route *groups;
-    int rc = admin_has(a, 'b') ? admin_targets(a, &groups, err)
-                               : admin_cluster_named(a, admin_value(a, 'c'), &groups, err);
+    int rc = admin_chosen(a, &groups, err);
     if (rc != 0)
         return rc;
     report_table(a, "quotas", columns);

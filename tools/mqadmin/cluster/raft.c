@@ -9,7 +9,6 @@
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
-#include "common/protocol/codes.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/planning.h"
 
@@ -19,7 +18,7 @@ bool admin_is_replica(struct admin *a, const char *address, const char *id)
 {
     struct replica_status status;
     struct err err;
-    int rc = status_ask(admin_site(a), address, NULL, &status, &err);
+    int rc = status_ask(a->site, address, NULL, &status, &err);
     json_free(status.doc);
     return rc == 0 && strcmp(status.self, id) == 0;
 }
@@ -29,12 +28,12 @@ bool admin_find_waiting(struct admin *a, char *text, size_t size)
     bool found = false;
     struct route *c;
     struct err err;
-    if (admin_cluster_load(a, &c, &err) != 0)
+    if (site_brokers(a->site, &c, &err) != 0)
         return false;
     for (uint32_t i = 0; i < c->broker_count && !found; i++) {
         const struct route_broker *b = &c->brokers[i];
         struct replica_status s;
-        if (b->replica_count == 0 || status_ask(admin_site(a), b->replicas[0].address, NULL, &s, &err) != 0)
+        if (b->replica_count == 0 || status_ask(a->site, b->replicas[0].address, NULL, &s, &err) != 0)
             continue;
         found = s.waits_for.len > 0;
         if (found)
@@ -124,7 +123,7 @@ static void show_status(struct admin *a, const char *name, const char *address, 
 {
     struct replica_status status;
     struct err err;
-    int rc = status_ask(admin_site(a), address, admin_has(a, 'H') ? "history" : NULL, &status, &err);
+    int rc = status_ask(a->site, address, admin_has(a, 'H') ? "history" : NULL, &status, &err);
     if (!a->json) {
         if (rc == 0)
             print_status(a, address, &status);

@@ -1,45 +1,21 @@
 /* readers.c - listReaders and releaseReader: the consumers without offsets for which retention waits. */
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/protocol/lite.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cli/unknown_names.h"
 
-#define BROKER_OPTIONS                                     \
-    {'b', "brokerAddr", OPT_VALUE, "at this broker only"}, \
-        {'c', "clusterName", OPT_VALUE, "in this cluster only"}
-
-static void put_option(const struct admin *a, struct remoting_out *request, const char *field, char letter)
-{
-    if (admin_has(a, letter))
-        remoting_put_str(request, field, str_of(admin_value(a, letter)));
-}
-
-static int visit_groups(struct admin *a, each_group_fn *fn, struct err *err)
-{
-    struct route *groups;
-    int rc = admin_has(a, 'b') ? admin_targets(a, &groups, err)
-                               : admin_cluster_named(a, admin_value(a, 'c'), &groups, err);
-    if (rc != 0)
-        return rc;
-    rc = each_group(a, groups, fn, NULL, err);
-    free(groups);
-    return rc;
-}
-
 static int list_group(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     static const char *const keys[] = {"group", "topic", "liteTopic", "clientId", "broker", "kind", "unread"};
     (void)arg;
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_READERS, 0, false);
-    put_option(a, &request, "group", 'g');
-    put_option(a, &request, "topic", 't');
+    struct remoting_out request = request_of(GET_READERS);
+    admin_put_option(a, &request, "group", 'g');
+    admin_put_option(a, &request, "topic", 't');
     remoting_put_bool(&request, "onlyUnread", admin_has(a, 'u'));
     struct json_doc *doc;
-    int rc = admin_group_json(a, broker, &request, &doc, err);
+    int rc = site_group_json(a->site, broker, &request, &doc, err);
     for (const struct json *row = site_first(doc, "readers"); row; row = row->next) {
         for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
             report_node(a, json_get(row, keys[i]));
@@ -61,7 +37,7 @@ static int list_readers(struct admin *a, struct err *err)
         {"#Unread", "unread", 10},    {"#Expires", "expiryTime", 0}, {0}};
     unknown_names_note(a);
     report_table(a, "readers", columns);
-    return visit_groups(a, list_group, err);
+    return each_chosen(a, list_group, NULL, err);
 }
 
 static const struct admin_verb list_readers_verb = {
@@ -77,13 +53,12 @@ static const struct admin_verb list_readers_verb = {
 static int release_at_group(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     (void)arg;
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, RELEASE_READER, 0, false);
-    put_option(a, &request, "group", 'g');
-    put_option(a, &request, "topic", 't');
-    put_option(a, &request, FIELD_LITE_TOPIC, 'l');
-    put_option(a, &request, "clientId", 'i');
-    int rc = admin_tell_group(a, broker, &request, STR(""), err);
+    struct remoting_out request = request_of(RELEASE_READER);
+    admin_put_option(a, &request, "group", 'g');
+    admin_put_option(a, &request, "topic", 't');
+    admin_put_option(a, &request, FIELD_LITE_TOPIC, 'l');
+    admin_put_option(a, &request, "clientId", 'i');
+    int rc = site_ask_group(a->site, broker, &request, STR(""), NULL, err);
     if (rc == 0)
         report_done(a, broker->replicas[0].address, "released at %s", broker->name);
     return rc;
@@ -91,7 +66,7 @@ static int release_at_group(struct admin *a, const struct route_broker *broker, 
 
 static int release_reader(struct admin *a, struct err *err)
 {
-    return visit_groups(a, release_at_group, err);
+    return each_chosen(a, release_at_group, NULL, err);
 }
 
 static const struct admin_verb release_reader_verb = {

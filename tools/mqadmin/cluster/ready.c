@@ -6,7 +6,6 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/protocol/quorum.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
 #define EXIT_NO        3
@@ -49,13 +48,13 @@ static bool find_leader(struct admin *a, const struct addresses *broker, const s
 {
     struct route *cluster;
     struct err err;
-    if (site_brokers((struct site){a->asker, broker}, &cluster, &err) != 0)
+    if (site_brokers((struct site){a->site.asker, broker}, &cluster, &err) != 0)
         return false;
     bool found = false;
     for (const struct route_broker *b = cluster->brokers;
          !found && b < cluster->brokers + cluster->broker_count; b++) {
         int leader = route_leader(b);
-        if (leader < 0 || status_ask(admin_site(a), b->replicas[leader].address, NULL, out, &err) != 0)
+        if (leader < 0 || status_ask(a->site, b->replicas[leader].address, NULL, out, &err) != 0)
             continue;
         found = is_leader_of(out, own);
         if (!found)
@@ -89,7 +88,7 @@ static int ask_once(struct admin *a, const struct question *q, const struct addr
                     struct verdict *v, struct err *err)
 {
     struct replica_status s;
-    int rc = status_ask(admin_site(a), broker->at[0], q->yes_key, &s, err);
+    int rc = status_ask(a->site, broker->at[0], q->yes_key, &s, err);
     if (rc != 0)
         return rc;
     int64_t answer = (const int64_t[]){s.is_ready, s.can_stop, s.is_drained}[q->subject];
@@ -106,12 +105,6 @@ static int ask_once(struct admin *a, const struct question *q, const struct addr
     return rc;
 }
 
-static void pause_until(struct admin *a, uint64_t end_ms)
-{
-    for (uint64_t now_ms = clock_mono_ms(); now_ms < end_ms; now_ms = clock_mono_ms())
-        loop_turn(asker_loop(a->asker), (uint32_t)(end_ms - now_ms));
-}
-
 static int ask_until(struct admin *a, const struct question *q, const struct addresses *broker,
                      uint64_t end_ms, struct verdict *v, struct err *err)
 {
@@ -119,7 +112,7 @@ static int ask_until(struct admin *a, const struct question *q, const struct add
     for (uint32_t denials = 0;;) {
         int rc = ask_once(a, q, broker, v, err);
         uint64_t now_ms = clock_mono_ms();
-        denials = rc != 0 && asker_was_denied(a->asker) ? denials + 1 : 0;
+        denials = rc != 0 && asker_was_denied(a->site.asker) ? denials + 1 : 0;
         bool is_final = rc == 0 ? v->yes || v->is_final : rc == ERR_UNSUPPORTED || denials >= DENIALS_MAX;
         if (is_final || now_ms >= end_ms)
             return rc;
@@ -127,7 +120,7 @@ static int ask_until(struct admin *a, const struct question *q, const struct add
             escape_fprintf(stderr, "mqadmin: %s: waiting: %s\n", a->verb->name, rc == 0 ? v->why : err->text);
             progress_ms = now_ms + PROGRESS_MS;
         }
-        pause_until(a, now_ms + POLL_MS);
+        asker_pause(a->site.asker, POLL_MS);
     }
 }
 
@@ -149,12 +142,10 @@ static void report_verdict(struct admin *a, const struct question *q, struct ver
     snprintf(line, sizeof line, "%s %s%s", v.self, v.yes ? q->yes_text : q->no_text, v.why);
     report_note_str(a, "", str_of(line));
     report_note(a, "\n");
-    report_field(a, NULL, "replica");
-    report_text(a, v.self);
+    report_labelled(a, NULL, "replica", v.self);
     report_field(a, NULL, q->yes_key);
     report_bool(a, v.yes);
-    report_field(a, NULL, "reason");
-    report_text(a, v.why);
+    report_labelled(a, NULL, "reason", v.why);
     a->exit_status = v.yes ? EXIT_SUCCESS : EXIT_NO;
 }
 
@@ -192,10 +183,9 @@ static const struct admin_verb can_stop_verb = {
 
 static int request_drain(struct admin *a, const struct addresses *broker, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, DRAIN_REPLICA, 0, false);
+    struct remoting_out q = request_of(DRAIN_REPLICA);
     remoting_put_bool(&q, "cancel", admin_has(a, 'x'));
-    return admin_tell(a, broker->at[0], &q, STR(""), err);
+    return site_ask_address(a->site, broker->at[0], &q, STR(""), NULL, err);
 }
 
 static int drain(struct admin *a, const struct addresses *broker, uint64_t end_ms, struct verdict *v,

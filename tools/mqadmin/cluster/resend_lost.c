@@ -6,20 +6,15 @@
  */
 #include "tools/mqadmin/cluster/resend_lost.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "admin/messages/jsonl.h"
 #include "admin/messages/resend.h"
 #include "admin/static_layout.h"
 #include "common/base/mem.h"
-#include "common/files/stream.h"
 #include "common/protocol/send_header.h"
-#include "common/text/user_file.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/files.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/lost_values.h"
@@ -33,12 +28,10 @@ struct known_topic {
 
 struct resending {
     struct admin *a;
-    const char *path;
-    FILE *file;
+    struct input file;
     struct route *groups;
     struct known_topic *topics; /* of the lines that name a logical queue */
     uint32_t topic_count, topic_cap;
-    int64_t first_line, count;
     struct lost_values values;
     bool sends; /* False while the file is only checked. */
 };
@@ -50,13 +43,11 @@ static int commit(struct resending *r, const struct route_broker *group, struct 
     uint64_t position;
     if (message_id_parse(answer_str(half, "msgId"), &host, &position) != 0)
         return err_set(err, ERR_MALFORMED, "the broker has not said where the half message is");
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, END_TRANSACTION, 0, false);
-    remoting_put_str(&q, "producerGroup", producers);
+    struct remoting_out q = request_with(END_TRANSACTION, "producerGroup", producers);
     remoting_put_i64(&q, "commitLogOffset", (int64_t)position);
     remoting_put_i64(&q, "tranStateTableOffset", answer_i64(half, "queueOffset", 0));
     remoting_put_i64(&q, "commitOrRollback", SYS_COMMIT);
-    return admin_tell_group(r->a, group, &q, STR(""), err);
+    return site_ask_group(r->a->site, group, &q, STR(""), NULL, err);
 }
 
 /* `text` has MESSAGE_PROPERTIES_MAX bytes. Properties that leave no room stay as they are. */
@@ -83,7 +74,7 @@ static int find_queue(struct resending *r, const struct route_broker *group, con
     if (l->logical_id >= 0 || is_timer || json_get(root, "transaction") ||
         !str_copy(json_get_str(root, "topic"), topic, sizeof topic))
         return 0;
-    return static_queue_for_send(admin_site(r->a), group, topic, queue_id, err);
+    return static_queue_for_send(r->a->site, group, topic, queue_id, err);
 }
 
 static int send_line(struct resending *r, const struct route_broker *group, const struct jsonl *l,
@@ -109,7 +100,7 @@ static int send_line(struct resending *r, const struct route_broker *group, cons
                                          .sys_flag = transaction.len > 0 ? SYS_HALF : 0,
                                          .flag = l->m.flag,
                                          .born_ms = json_get_i64(root, "bornTimestamp", 0)});
-    rc = site_ask_group(admin_site(r->a), group, &q, l->m.body, &answer, err);
+    rc = site_ask_group(r->a->site, group, &q, l->m.body, &answer, err);
     if (rc != 0)
         return rc;
     if (str_is(transaction, "committed"))
@@ -160,9 +151,9 @@ static int find_topic(struct resending *r, struct str name, const struct known_t
     *out = topic;
     if (!str_copy(name, topic->name, sizeof topic->name))
         return err_set(err, ERR_INVALID, "the name of its topic is too long");
-    struct site site = admin_site(r->a);
+    struct site site = r->a->site;
     struct route *route;
-    int rc = ask_route(site.asker, site.namesrv, topic->name, &route, err);
+    int rc = site_route(site, topic->name, &route, err);
     if (rc != 0)
         return rc == ERR_NO_ROUTE ? 0 : rc;
     if (route->broker_count > 0)
@@ -195,8 +186,9 @@ static int find_owner(struct resending *r, const struct jsonl *l, struct str *br
                    l->logical_id, topic->name);
 }
 
-static int take_line(struct resending *r, struct str text, struct err *err)
+static int take_line(void *resending, struct str text, struct err *err)
 {
+    struct resending *r = resending;
     struct jsonl l;
     char name[ROUTE_NAME_MAX] = "";
     int rc = jsonl_read(text, &l, err);
@@ -213,35 +205,14 @@ static int take_line(struct resending *r, struct str text, struct err *err)
     return rc;
 }
 
-static int read_lines(struct resending *r, struct user_lines *lines, struct err *err)
-{
-    const char *outcome = r->sends ? "those before it are sent; -l goes on" : "nothing was sent";
-    for (int64_t number = 1;; number++) {
-        struct str text;
-        if (user_lines_next(lines, &text, err) != 0)
-            return err_set(err, err->code, "%s (%s): %s", r->path, outcome, err->text);
-        if (!text.p && number < r->first_line)
-            return err_set(err, ERR_INVALID, "%s has only %" PRId64 " lines", r->path, number - 1);
-        if (!text.p)
-            return 0;
-        if (number < r->first_line || jsonl_is_blank_or_comment(text))
-            continue;
-        if (take_line(r, text, err) != 0)
-            return err_set(err, err->code, "%s, line %" PRId64 " (%s): %s", r->path, number, outcome,
-                           err->text);
-        r->count++;
-    }
-}
-
 static int read_file(struct resending *r, bool sends, struct err *err)
 {
-    if (lseek(fileno(r->file), 0, SEEK_SET) != 0)
-        return err_set(err, ERR_IO, "%s: %s", r->path, strerror(errno));
-    struct user_lines *lines = user_lines_new(fileno(r->file), JSONL_MAX_BYTES);
-    r->count = 0;
+    struct input *in = &r->file;
     r->sends = sends;
-    int rc = read_lines(r, lines, err);
-    user_lines_free(lines);
+    int rc = input_read(in, sends ? "those before it are sent; -l goes on" : "nothing was sent", take_line, r,
+                        err);
+    if (rc == 0 && in->line < in->first_line)
+        return err_set(err, ERR_INVALID, "%s has only %" PRId64 " lines", in->path, in->line - 1);
     return rc;
 }
 
@@ -254,7 +225,7 @@ static int report_outcome(const struct resending *r, struct err *err)
 {
     const struct lost_values *v = &r->values;
     report_counted(r->a, r->a->dry_run ? "Messages to send: " : "Messages sent: ", "messages",
-                   (uint64_t)r->count - v->superseded - v->held - v->in_doubt);
+                   (uint64_t)r->file.messages - v->superseded - v->held - v->in_doubt);
     report_counted(r->a, v->superseded > 0 ? "Left out for a newer value: " : NULL, "superseded",
                    v->superseded);
     if (v->held == 0 && v->in_doubt > 0)
@@ -274,13 +245,10 @@ static int report_outcome(const struct resending *r, struct err *err)
 
 static int resend_lost(struct admin *a, struct err *err)
 {
-    struct resending r = {.a = a,
-                          .path = stream_input_name(admin_value(a, 'f')),
-                          .values = {.site = admin_site(a), .sends = !a->dry_run}};
-    if (stream_open_seekable(admin_value(a, 'f'), &r.file, err) != 0)
+    struct resending r = {.a = a, .values = {.site = a->site, .sends = !a->dry_run}};
+    if (input_open(a, &r.file, err) != 0)
         return err->code;
-    int rc = admin_number(a, 'l', 1, 1, INT64_MAX, &r.first_line, err);
-    rc = rc != 0 ? rc : admin_cluster_load(a, &r.groups, err);
+    int rc = site_brokers(a->site, &r.groups, err);
     r.values.groups = r.groups;
     r.values.on_doubt = admin_has(a, 'T') ? NULL : report_doubt;
     rc = rc != 0 ? rc : read_file(&r, false, err);
@@ -290,7 +258,7 @@ static int resend_lost(struct admin *a, struct err *err)
         report_notice("values of compacted topics were held back too, so send the file again without -l");
     rc = rc != 0 ? rc : report_outcome(&r, err);
     lost_values_release(&r.values);
-    fclose(r.file);
+    fclose(r.file.stream);
     for (uint32_t i = 0; i < r.topic_count; i++)
         static_layout_release(&r.topics[i].layout);
     free(r.topics);

@@ -1,5 +1,4 @@
 /* settings.c - show, change and export the settings of brokers and nameservers. They travel as Java properties. */
-#include <stdlib.h>
 
 #include "admin/plans/brokers.h"
 #include "common/json/json_put.h"
@@ -17,10 +16,9 @@
 static int load_settings(struct admin *a, const char *address, int32_t code, struct json_doc **out,
                          struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
+    struct remoting_out q = request_of(code);
     struct answer r;
-    int rc = ask_ok(a->asker, address, &q, NULL, 0, &r, err);
+    int rc = ask_ok(a->site.asker, address, &q, NULL, 0, &r, err);
     return rc != 0 ? rc : site_parse_settings(&r, out, err);
 }
 
@@ -104,8 +102,7 @@ static const struct admin_verb update_broker_config_verb = {
 
 static int update_namesrv_config(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, UPDATE_NAMESRV_CONFIG, 0, false);
+    struct remoting_out q = request_of(UPDATE_NAMESRV_CONFIG);
     struct admin_out body;
     admin_out_begin(&body);
     brokers_write_setting(&body.text, str_of(admin_value(a, 'k')), str_of(admin_value(a, 'v')));

@@ -5,14 +5,11 @@
 #include <strings.h>
 
 #include "admin/absent.h"
-#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/net/addr.h"
-#include "tools/mqadmin/cli/ask.h"
 
 #define ANSWER_MS 2000u
 #define ABSENT_MS 1000u /* RocketMQ 4's nameservers never answer that question. */
-#define PAUSE_MS  50u
 
 /* ---- Asking many at once ---- */
 
@@ -40,17 +37,16 @@ static void ask_all(struct admin *a, struct question *questions, uint32_t count,
         uint16_t port;
         if (addr_split(str_of(q->address), host, sizeof host, &port) != 0)
             continue;
-        struct remoting_out out;
-        remoting_request(&out, REMOTING_JSON, code, 0, false);
+        struct remoting_out out = request_of(code);
         if (code == RAFT_STATUS)
             remoting_put_bool(&out, "newestTime", true);
-        q->caller = caller_new(asker_loop(a->asker), host, port, ANSWER_MS, &no_ops, NULL);
+        q->caller = caller_new(asker_loop(a->site.asker), host, port, ANSWER_MS, &no_ops, NULL);
         q->waiting = &waiting;
         waiting++;
         caller_send(q->caller, &out, NULL, 0, ANSWER_MS, on_answer, q);
     }
     while (waiting > 0)
-        loop_turn(asker_loop(a->asker), ANSWER_MS);
+        loop_turn(asker_loop(a->site.asker), ANSWER_MS);
     for (struct question *q = questions; q < questions + count; q++)
         caller_free(q->caller);
 }
@@ -147,7 +143,7 @@ int site_survey_make(struct admin *a, struct site_survey *s, struct err *err)
         buf_unref(questions[i].answer);
     }
     if (s->count > 0 && !admin_has(a, 'g'))
-        find_absent((struct site){a->asker, answering}, admin_value(a, 'c'), s);
+        find_absent((struct site){a->site.asker, answering}, admin_value(a, 'c'), s);
     free(answering);
     free(questions);
     if (s->count == 0)
@@ -274,16 +270,13 @@ static int error_of(int32_t response_code)
     }
 }
 
-int site_request(struct admin *a, const char *address, int32_t code, const char *site,
-                 struct site_progress *out, struct err *err)
+int site_ask_progress(struct admin *a, const char *address, struct remoting_out *q, struct site_progress *out,
+                      struct err *err)
 {
-    struct remoting_out q;
     struct answer r;
     struct json_doc *doc;
-    remoting_request(&q, REMOTING_JSON, code, 0, false);
-    remoting_put_str(&q, "site", str_of(site));
-    if (ask(a->asker, address, &q, NULL, 0, &r, err) != 0)
-        return ERR_AGAIN;
+    if (ask(a->site.asker, address, q, NULL, 0, &r, err) != 0)
+        return err->code;
     if (r.code != RC_SUCCESS) {
         int rc = err_set(err, error_of(r.code), "%s refuses: %.*s", address, (int)r.remark.len,
                          r.remark.len > 0 ? r.remark.p : "");
@@ -294,14 +287,8 @@ int site_request(struct admin *a, const char *address, int32_t code, const char 
     if (rc != 0)
         return rc;
     out->done = json_get_bool(json_root(doc), "done", false);
-    if (!str_copy(json_get_str(json_root(doc), "waitsFor"), out->waits_for, sizeof out->waits_for))
-        out->waits_for[0] = '\0';
+    out->was_member |= json_get_bool(json_root(doc), "wasMember", true);
+    (void)str_copy(json_get_str(json_root(doc), "waitsFor"), out->waits_for, sizeof out->waits_for);
     json_free(doc);
     return 0;
-}
-
-void site_pause(struct admin *a)
-{
-    for (uint64_t end_ms = clock_mono_ms() + PAUSE_MS; clock_mono_ms() < end_ms;)
-        loop_turn(asker_loop(a->asker), PAUSE_MS);
 }

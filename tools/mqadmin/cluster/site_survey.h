@@ -9,6 +9,7 @@
 #include "admin/status.h"
 #include "tools/mqadmin/cli/verb.h"
 
+#define SITE_PAUSE_MS 50u  /* between two rounds */
 #define SITE_TEXT_MAX 128u /* "n3,n4,n5" */
 
 #define SITE_OPTIONS                                                                              \
@@ -54,13 +55,12 @@ void site_text_add(char text[SITE_TEXT_MAX], const char *id);
 
 struct site_progress {
     bool done;
+    bool was_member; /* By any answer so far, the replica to be removed was one. */
     char waits_for[128];
 };
-/* Sends RAFT_SWITCH_SITE or RAFT_PROMOTE_SITE. ERR_INVALID and ERR_NO_PERMISSION are refusals for good, and ERR_BUSY is
- * one for now. */
-int site_request(struct admin *a, const char *address, int32_t code, const char *site,
-                 struct site_progress *out, struct err *err) MUSTCHECK;
-/* Lets a moment pass between two rounds. */
-void site_pause(struct admin *a);
+/* Sends RAFT_SWITCH_SITE, RAFT_PROMOTE_SITE or RAFT_MEMBERS. ERR_INVALID and ERR_NO_PERMISSION are refusals for good,
+ * and ERR_BUSY is one for now. After other errors no leader has answered. */
+int site_ask_progress(struct admin *a, const char *address, struct remoting_out *q, struct site_progress *out,
+                      struct err *err) MUSTCHECK;
 
 #endif

@@ -62,7 +62,7 @@ static int plan(struct admin *a, struct site_survey *s, struct group_switch *swi
         rc = rc != 0 ? rc : site_check_zones(a, s, err);
         if (rc != ERR_BUSY || clock_mono_ms() >= end_ms)
             return rc == 0 ? 0 : err_set(err, rc, "nothing was changed: %s", err->text);
-        site_pause(a);
+        asker_pause(a->site.asker, SITE_PAUSE_MS);
         site_survey_refresh(a, s);
     }
 }
@@ -87,8 +87,8 @@ static void show_plan(struct admin *a, const struct site_survey *s, const struct
 /* Returns an error only if there is no use in asking again. */
 static int advance(struct admin *a, const struct surveyed_group *g, struct group_switch *sw, struct err *err)
 {
-    int rc = site_request(a, g->replicas[sw->turn % g->count].address, RAFT_SWITCH_SITE, sw->site,
-                          &sw->progress, err);
+    struct remoting_out q = request_with(RAFT_SWITCH_SITE, "site", str_of(sw->site));
+    int rc = site_ask_progress(a, g->replicas[sw->turn % g->count].address, &q, &sw->progress, err);
     if (rc == 0)
         sw->heard_ms = clock_mono_ms();
     else
@@ -105,7 +105,7 @@ static int carry_out(struct admin *a, const struct site_survey *s, struct group_
     uint64_t begun_ms = clock_mono_ms();
     for (uint32_t i = 0; i < s->count; i++)
         switches[i].heard_ms = begun_ms;
-    for (;; site_pause(a)) {
+    for (;; asker_pause(a->site.asker, SITE_PAUSE_MS)) {
         uint32_t open = 0;
         for (uint32_t i = 0; i < s->count; i++) {
             struct group_switch *sw = &switches[i];

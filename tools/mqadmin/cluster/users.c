@@ -176,10 +176,9 @@ static int show_user(struct admin *a, const struct route_broker *b, void *arg, s
 static int show_users(struct admin *a, const struct route_broker *b, void *arg, struct err *err)
 {
     (void)arg;
-    struct remoting_out q;
     struct json_doc *doc;
-    int rc = accounts_load(a, b, accounts_request(&q, AUTH_LIST_USER, "filter", str_of(admin_value(a, 'f'))),
-                           &doc, err);
+    struct remoting_out q = accounts_request(AUTH_LIST_USER, "filter", str_of(admin_value(a, 'f')));
+    int rc = accounts_load(a, b, &q, &doc, err);
     for (const struct json *user = doc ? json_root(doc)->first : NULL; user; user = user->next)
         report_user(a, b, user);
     json_free(doc);

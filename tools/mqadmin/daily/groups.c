@@ -5,7 +5,6 @@
 
 #include "admin/plans/definitions.h"
 #include "admin/plans/named.h"
-#include "common/json/json_put.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/daily/names.h"
 #include "tools/mqadmin/daily/objects.h"
@@ -18,15 +17,6 @@
         {'o', "orderly", OPT_BOOLEAN, "true: it consumes in order"},                           \
         {'B', "broadcast", OPT_BOOLEAN, "false: it may not consume by broadcast"}
 
-/* A lag of 0 would say that a group without offsets has caught up. */
-static void report_if_known(struct admin *a, bool is_known, int64_t value)
-{
-    if (is_known)
-        report_i64(a, value);
-    else
-        report_json(a, a->json ? STR("null") : STR("-"));
-}
-
 /* ---- list ---- */
 
 static void report_group(struct admin *a, const char *name, const struct totals_row *row)
@@ -35,8 +25,9 @@ static void report_group(struct admin *a, const char *name, const struct totals_
         return;
     report_text(a, name);
     report_i64(a, row ? (int64_t)row->members : 0);
-    report_if_known(a, row && !row->broadcasting && (row->lag > 0 || row->never_committed == 0),
-                    row ? (int64_t)row->lag : 0);
+    /* A lag of 0 would say that a group without offsets has caught up. */
+    report_known(a, row && !row->broadcasting && (row->lag > 0 || row->never_committed == 0),
+                 row ? (int64_t)row->lag : 0);
 }
 
 /* Both lists are sorted. */
@@ -120,15 +111,15 @@ static void report_queues(struct admin *a, const struct lags *lags)
         report_text(a, row->queue.broker);
         report_i64(a, row->queue.id);
         report_i64(a, row->end);
-        report_if_known(a, row->offset >= 0, row->offset);
-        report_if_known(a, row->offset >= 0, row->lag);
+        report_known(a, row->offset >= 0, row->offset);
+        report_known(a, row->offset >= 0, row->lag);
         report_text(a, row->client);
     }
 }
 
 static int add_lags(struct admin *a, const struct route_broker *b, void *lags, struct err *err)
 {
-    return consumers_lags(admin_site(a), b, admin_value(a, 'g'), NULL, lags, err);
+    return consumers_lags(a->site, b, admin_value(a, 'g'), NULL, lags, err);
 }
 
 static int describe_group(struct admin *a, struct err *err)

@@ -7,7 +7,6 @@
 #include "admin/plans/named.h"
 #include "admin/plans/topics.h"
 #include "common/base/escape.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/effects.h"
 
 static const struct column step_columns[] = {{"#Kind", "kind", -6},
@@ -71,7 +70,7 @@ int objects_read(struct admin *a, struct plan **out, struct err *err)
     struct admin_out args;
     begin_arguments(a, &args);
     jw_end_object(&args.w);
-    struct plan_context context = {.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX};
+    struct plan_context context = {.site = a->site, .steps_max = PLANNING_STEPS_MAX};
     int rc = plan_make(&context, preview_existing, admin_out_text(&args), out, err);
     bld_drop(&args.text);
     return rc;

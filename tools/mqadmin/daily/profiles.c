@@ -53,8 +53,7 @@ static int describe_profile(struct admin *a, struct err *err)
                                     {"TLS file:     ", "tlsFile", p.tls_file},
                                     {"Cluster id:   ", FIELD_CLUSTER_ID, p.cluster_id}};
     for (size_t i = 0; rc == 0 && i < sizeof lines / sizeof lines[0]; i++) {
-        report_field(a, lines[i][2][0] ? lines[i][0] : NULL, lines[i][1]);
-        report_text(a, lines[i][2]);
+        report_labelled(a, lines[i][2][0] ? lines[i][0] : NULL, lines[i][1], lines[i][2]);
     }
     return rc;
 }

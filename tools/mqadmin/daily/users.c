@@ -20,9 +20,8 @@ static int find_user(struct admin *a, bool *exists, struct err *err)
     bool has_answer = false;
     *exists = false;
     for (uint32_t i = 0; brokers && i < brokers->broker_count && !*exists; i++) {
-        struct remoting_out q;
         struct json_doc *doc;
-        accounts_request(&q, AUTH_GET_USER, "username", str_of(admin_value(a, 'u')));
+        struct remoting_out q = accounts_request(AUTH_GET_USER, "username", str_of(admin_value(a, 'u')));
         rc = accounts_load(a, &brokers->brokers[i], &q, &doc, err);
         has_answer |= rc == 0;
         *exists = doc;

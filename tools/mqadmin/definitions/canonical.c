@@ -2,6 +2,7 @@
 #include "tools/mqadmin/definitions/canonical.h"
 
 #include "admin/plans/value.h"
+#include "admin/share.h"
 #include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
@@ -57,29 +58,20 @@ static bool write_numbers(struct jw *w, const struct model_row *row, const struc
     return is_valid;
 }
 
-static int compare_names(const void *a, const void *b)
-{
-    return strcmp(*(char *const *)a, *(char *const *)b);
-}
-
 static bool write_roles(struct jw *w, const struct model_row *row, const struct json *list)
 {
     bool is_valid = list->type == JSON_ARRAY && json_count(list) <= row->max;
-    char **names = (char **)mem_new((size_t)row->max, sizeof *names);
-    size_t count = 0;
+    struct share_names names = {0};
     for (const struct json *item = list->first; item && is_valid; item = item->next) {
         is_valid = model_is_name(MODEL_ROLE, item->text);
-        names[count++] = mem_copy(item->text.p, item->text.len);
+        share_names_append(&names, item->text);
     }
-    qsort((void *)names, count, sizeof *names, compare_names);
+    share_names_sort(&names);
     jw_array(w);
-    for (size_t i = 0; i < count; i++) {
-        if (i + 1 == count || strcmp(names[i], names[i + 1]) != 0)
-            jw_cstr(w, names[i]);
-        free(names[i]);
-    }
+    for (uint32_t i = 0; i < names.count; i++)
+        jw_cstr(w, names.at[i]);
     jw_end_array(w);
-    free((void *)names);
+    share_names_clear(&names);
     return is_valid;
 }
 

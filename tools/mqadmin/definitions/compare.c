@@ -145,7 +145,7 @@ static void spare_users(struct comparison *c)
     for (uint32_t i = 0; i < c->plan->count && c->file.has[SECTION_USERS]; i++) {
         const struct step *s = &c->plan->steps[i];
         if (s->kind == &user_kind && !steps_definition(&c->file, s) &&
-            steps_value_is(s->before, "userType", "Super") &&
+            value_member_is(s->before, "userType", "Super") &&
             !credentials_are_of(c->caller, steps_key(s).name))
             share_names_add(&c->spared, s->subject, STR(""));
     }
@@ -262,9 +262,9 @@ static enum stage stage_of(const struct plan *p, const struct step *s)
                : s->before             ? STAGE_CHANGE
                                        : STAGE_CREATE;
     if (!s->after)
-        return steps_value_is(s->before, "decision", "Deny") ? STAGE_DELETE_DENY : STAGE_DELETE_ALLOW;
+        return value_member_is(s->before, "decision", "Deny") ? STAGE_DELETE_DENY : STAGE_DELETE_ALLOW;
     struct step_key owner = steps_key(s);
-    if (!steps_value_is(s->after, "decision", "Deny"))
+    if (!value_member_is(s->after, "decision", "Deny"))
         return owner.section == SECTION_ROLES ? STAGE_ROLE : STAGE_ALLOW;
     owner.rule = "";
     const struct step *user = steps_find(p, p->count, owner);

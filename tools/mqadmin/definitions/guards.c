@@ -83,9 +83,7 @@ static int check_static(const struct comparison *c, const struct definition *d,
 /* Running consumers would create the group again, without its offsets, and could skip messages. */
 static int check_unused(struct plan *p, const struct step *s, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
-    remoting_put_str(&q, "consumerGroup", str_of(s->group));
+    struct remoting_out q = request_with(GET_CONSUMER_CONNECTION_LIST, "consumerGroup", str_of(s->group));
     struct json_doc *doc;
     int rc = plan_ask_json(p, s->broker, &q, STR(""), &doc, err);
     if (site_first(doc, "connectionSet"))
@@ -115,9 +113,9 @@ static int check_user(const struct comparison *c, const struct step *s, const st
     if (!s->before && !d->password)
         return err_set(err, ERR_INVALID, "a new user needs passwordFile or passwordEnv");
     /* After an interruption, no key of the caller would be good for all groups. */
-    if (credentials_are_of(c->caller, d->name) && steps_value_is(s->before, "userType", "Super") &&
-        (s->password || !steps_value_is(s->after, "userType", "Super") ||
-         !steps_value_is(s->after, "userStatus", "enable")))
+    if (credentials_are_of(c->caller, d->name) && value_member_is(s->before, "userType", "Super") &&
+        (s->password || !value_member_is(s->after, "userType", "Super") ||
+         !value_member_is(s->after, "userStatus", "enable")))
         return err_set(
             err, ERR_INVALID,
             "this would revoke the key that runs the command: use updateUser, or another Super user's key");

@@ -146,9 +146,7 @@ static int add_topics_of_deleted_groups(struct comparison *c, struct err *err)
 static int compare_password(struct plan *p, struct step *s, const struct definition *d, uint32_t *hidden,
                             struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, AUTH_GET_USER, 0, false);
-    remoting_put_str(&q, "username", str_of(d->name));
+    struct remoting_out q = request_with(AUTH_GET_USER, "username", str_of(d->name));
     struct json_doc *user;
     int rc = plan_ask_json(p, s->broker, &q, STR(""), &user, err);
     if (rc != 0)

@@ -87,11 +87,3 @@ const struct definition *steps_definition(const struct definitions_file *f, cons
     const struct definition *d = file_find(f, key.section, key.name, key.broker);
     return d || topics_static_queues(s->before) == 0 ? d : file_find(f, key.section, key.name, NULL);
 }
-
-bool steps_value_is(const char *value, const char *key, const char *word)
-{
-    struct json_doc *doc = value_parse(value);
-    bool is = str_is(json_get_str(json_root(doc), key), word);
-    json_free(doc);
-    return is;
-}

@@ -26,7 +26,5 @@ const struct step *steps_find(const struct plan *p, uint32_t count, struct step_
 void steps_add_missing(struct plan *p, uint32_t sorted, const struct definitions_file *f, bool of_accounts);
 /* Returns the step's entry, or NULL. That of a static topic is for all groups, because its queues can move. */
 const struct definition *steps_definition(const struct definitions_file *f, const struct step *s);
-/* Returns true if the member `key` of a value is this word. */
-bool steps_value_is(const char *value, const char *key, const char *word);
 
 #endif

@@ -8,7 +8,6 @@
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
 #include "common/text/user_file.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/connection.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/files.h"
@@ -55,7 +54,7 @@ static int check_all_running(const struct admin *a, const struct plan *p, struct
 {
     const struct cluster_member *absent = members_first_absent(&p->members);
     return absent ? err_set(err, ERR_IO, "a whole broker group is down: %s", absent->group.name)
-                  : absent_check(admin_site(a), admin_value(a, 'c'), NULL, err);
+                  : absent_check(a->site, admin_value(a, 'c'), NULL, err);
 }
 
 /* ---- diff and apply ---- */
@@ -79,7 +78,7 @@ static void print_notices(const struct comparison *c, uint32_t hidden_passwords)
 
 static int compare_and(struct admin *a, comparison_fn *then, struct err *err)
 {
-    struct comparison c = {.prunes = admin_has(a, 'P'), .caller = credentials_of(asker_loop(a->asker))};
+    struct comparison c = {.prunes = admin_has(a, 'P'), .caller = credentials_of(asker_loop(a->site.asker))};
     struct static_changes statics = {0};
     uint32_t hidden_passwords = 0;
     struct planning planning = {0};
@@ -191,7 +190,7 @@ static int load_all(struct admin *a, struct plan *p, enum section *end, struct e
     if (rc != 0)
         return rc;
     rc = present_load(p, accounts, err);
-    if (rc == 0 || (rc != ERR_UNSUPPORTED && !asker_was_denied(a->asker)))
+    if (rc == 0 || (rc != ERR_UNSUPPORTED && !asker_was_denied(a->site.asker)))
         return rc;
     escape_fprintf(stderr, "mqadmin: roles and users are left out: %s\n", err->text);
     *end = SECTION_ROLES;
@@ -230,7 +229,7 @@ static int export_definitions(struct admin *a, struct err *err)
         return print_yaml(a, err);
     struct admin_out file;
     admin_out_begin(&file);
-    struct plan_context context = {.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX};
+    struct plan_context context = {.site = a->site, .steps_max = PLANNING_STEPS_MAX};
     int rc = definitions_export(&context, admin_value(a, 'c'), admin_value(a, 't'), &file.w, err);
     rc = rc != 0 ? rc : files_export(a, "definitions.json", &file, err);
     bld_drop(&file.text);

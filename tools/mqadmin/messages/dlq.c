@@ -7,7 +7,6 @@
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/files/stream.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/messages/transfer.h"
@@ -18,7 +17,7 @@ static int open_letters(struct admin *a, struct letters *letters, struct err *er
 {
     struct scan_filter filter;
     int rc = transfer_filter(a, NULL, &filter, err);
-    return rc != 0 ? rc : letters_open(letters, admin_site(a), admin_value(a, 'g'), filter, err);
+    return rc != 0 ? rc : letters_open(letters, a->site, admin_value(a, 'g'), filter, err);
 }
 
 /* ---- dlqList, dlqExport ---- */
@@ -245,8 +244,8 @@ static int dlq_resend(struct admin *a, struct err *err)
     int rc = read_wishes(&r, a, err);
     rc = rc != 0 ? rc : open_letters(a, &r.letters, err);
     if (rc == 0 && admin_has(a, 't') && !admin_has(a, 'O'))
-        rc = overwrite_guard_open(&r.guard, admin_site(a), admin_value(a, 't'), err);
-    rc = rc != 0 ? rc : admin_start_producer(a, &client, &r.producer, err);
+        rc = overwrite_guard_open(&r.guard, a->site, admin_value(a, 't'), err);
+    rc = rc != 0 ? rc : admin_start_producer(a, CLIENT_PLAIN, &client, &r.producer, err);
     if (rc == 0) {
         report_table(a, NULL, columns);
         rc = r.all ? resend_all(&r, err) : resend_named(&r, err);

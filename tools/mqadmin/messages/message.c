@@ -1,11 +1,7 @@
 /* message.c - sendMessage, which goes through libledgermq. */
-#include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
-#include "common/protocol/codes.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cluster/raft.h"
@@ -72,11 +68,9 @@ static int send_message(struct admin *a, struct err *err)
     if (admin_bool(a, 'm', false, &traced, err) != 0)
         return ERR_INVALID;
     int rc = make_message(a, &m, err);
-    if (rc == 0)
-        rc = admin_start_traced_client(a, traced, &client, err);
+    rc = rc != 0 ? rc
+                 : admin_start_producer(a, traced ? CLIENT_TRACED : CLIENT_PLAIN, &client, &producer, err);
     lmq_error e;
-    if (rc == 0 && lmq_producer_new(client, "mqadmin_producer", &producer, &e) != LMQ_OK)
-        rc = admin_failed(&e, err);
     char waiting[512];
     lmq_send_result result;
     if (rc == 0 && admin_send(a, producer, m, &result, &e) != LMQ_OK) {

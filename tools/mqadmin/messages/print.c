@@ -4,7 +4,6 @@
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "common/protocol/static_mapping.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 
@@ -191,7 +190,7 @@ static int list_pieces(struct reading *r, lmq_queue **queues, size_t *count, str
         return err_set(err, ERR_INVALID,
                        "a consumer group reads the logical queues of a static topic: name the broker %s",
                        model.broker);
-    int rc = ask_route(r->a->asker, &r->a->namesrv, model.topic, &route, err);
+    int rc = site_route(r->a->site, model.topic, &route, err);
     if (rc != 0)
         return rc;
     const struct route_broker *b = route_find(route, r->broker);
@@ -246,7 +245,7 @@ static int read_topic(struct reading *r, struct err *err)
 
 static int run(struct reading *r, struct err *err)
 {
-    int rc = admin_start_client(r->a, &r->client, err);
+    int rc = admin_start_client(r->a, CLIENT_PLAIN, &r->client, err);
     if (rc != 0)
         return rc;
     report_table(r->a, r->counts_tags ? "messages" : NULL, message_columns);

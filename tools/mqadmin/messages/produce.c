@@ -20,7 +20,6 @@
 #include "common/files/stream.h"
 #include "common/protocol/added_properties.h"
 #include "common/text/user_file.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/messages/send_window.h"
 #include "tools/mqadmin/messages/stop.h"
 #include "tools/mqadmin/messages/transfer.h"
@@ -127,7 +126,7 @@ static int create_topic(struct produce *p, lmq_message *m, lmq_queue queue, stru
     struct route *route = NULL;
     uint64_t end_ms = clock_mono_ms() + (uint64_t)p->timeout_s * 1000;
     while (client_find_route(p->client, p->topic, true, &route, NULL) != LMQ_OK && clock_mono_ms() < end_ms)
-        asker_pause(p->a->asker, ROUTE_RETRY_MS);
+        asker_pause(p->a->site.asker, ROUTE_RETRY_MS);
     free(route);
     return 0;
 }
@@ -382,11 +381,11 @@ static int produce(struct admin *a, struct err *err)
     if (read_options(&p, a, err) != 0 || stream_open_input(p.path, &input, err) != 0)
         return err->code;
     lmq_producer *producer = NULL;
-    int rc = p.in_flight > 1 ? admin_start_batching_producer(a, &p.client, &producer, err)
-                             : admin_start_producer(a, &p.client, &producer, err);
+    int rc =
+        admin_start_producer(a, p.in_flight > 1 ? CLIENT_BATCHING : CLIENT_PLAIN, &p.client, &producer, err);
     rc = rc != 0 ? rc : find_topic(&p, err);
     if (rc == 0 && a->json && !admin_has(a, 'O'))
-        rc = overwrite_guard_open(&p.guard, admin_site(a), p.topic, err);
+        rc = overwrite_guard_open(&p.guard, a->site, p.topic, err);
     if (rc == 0)
         rc = a->dry_run ? check_lines(&p, input, err) : send_lines(&p, producer, input, err);
     overwrite_guard_close(&p.guard);

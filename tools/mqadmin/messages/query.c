@@ -10,7 +10,6 @@
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/compress.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/topics/survey.h"
@@ -23,8 +22,7 @@
 
 static const char *property(const struct stored *m, const char *key, char text[1024])
 {
-    if (!str_copy(message_property(m->properties, key), text, 1024))
-        text[0] = '\0';
+    (void)str_copy(message_property(m->properties, key), text, 1024);
     return text[0] != '\0' ? text : "null";
 }
 
@@ -123,16 +121,16 @@ static int consume_directly(struct admin *a, const char *id, struct str topic, s
         return err_set(err, ERR_INVALID, "-g and -d go together");
     struct route_broker b;
     uint64_t position;
-    int rc = find_place(admin_site(a), id, &b, &position, err);
+    int rc = find_place(a->site, id, &b, &position, err);
     if (rc != 0)
         return rc;
     struct remoting_out q;
     resend_directly(&q, str_of(id), topic, str_of(admin_value(a, 'g')), str_of(admin_value(a, 'd')));
     if (a->dry_run) /* there is no answer to read */
-        return admin_tell(a, b.replicas[0].address, &q, STR(""), err);
+        return site_ask_address(a->site, b.replicas[0].address, &q, STR(""), NULL, err);
     struct json_doc *doc;
-    asker_wait_for(a->asker, CONSUMER_ANSWER_MS);
-    rc = admin_address_json(a, b.replicas[0].address, &q, &doc, err);
+    asker_wait_for(a->site.asker, CONSUMER_ANSWER_MS);
+    rc = site_address_json(a->site, b.replicas[0].address, &q, &doc, err);
     if (rc == 0 && a->json)
         jw_node(&json->w, json_root(doc));
     else if (rc == 0)
@@ -227,7 +225,7 @@ static int find_copies(struct admin *a, const char *id, struct search *s, struct
     s->key = id;
     s->unique = true;
     s->max = COPIES_SHOWN;
-    int rc = find_by_key(admin_site(a), NULL, s, err);
+    int rc = find_by_key(a->site, NULL, s, err);
     if (s->count > 0 && !admin_has(a, 'a')) /* one is enough, even if another group has not answered */
         return 0;
     if (rc == 0 && s->count == 0)
@@ -276,8 +274,8 @@ static int find_by_id(struct admin *a, const char *id, struct admin_out *json, s
     bool again;
     if (admin_bool(a, 's', false, &again, err) != 0)
         return ERR_INVALID;
-    int rc = find_place(admin_site(a), id, &b, &position, err);
-    rc = rc != 0 ? rc : find_at(admin_site(a), &b, position, &r, &m, err);
+    int rc = find_place(a->site, id, &b, &position, err);
+    rc = rc != 0 ? rc : find_at(a->site, &b, position, &r, &m, err);
     if (rc == 0) {
         rc = show(a, m, again, json, err);
         answer_release(&r);
@@ -322,7 +320,7 @@ static int pull_one(struct admin *a, const struct route_broker *b, const struct 
     wire_pull(&q, pull);
     request_physical(&q);
     struct err why;
-    int rc = admin_ask_group(a, b, &q, &r, &why);
+    int rc = site_ask_group(a->site, b, &q, STR(""), &r, &why);
     if (rc != 0)
         return err_set(err, rc, "no message at offset %" PRId64 " (see topicStatus): %s", pull->offset,
                        why.text);
@@ -345,7 +343,7 @@ static int find_by_offset(struct admin *a, const char *offset, struct admin_out 
     struct route *route;
     const char *route_topic = admin_value(a, admin_has(a, 'r') ? 'r' : 't');
     int rc = admin_number(a, 'i', 0, 0, INT32_MAX, &pull.queue_id, err);
-    rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, route_topic, &route, err);
+    rc = rc != 0 ? rc : site_route(a->site, route_topic, &route, err);
     if (rc != 0)
         return rc;
     const struct route_broker *b = route_find(route, admin_value(a, 'b'));
@@ -414,7 +412,7 @@ static int query_msg_by_key(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     s.max = (uint32_t)max;
-    rc = find_by_key(admin_site(a), NULL, &s, err);
+    rc = find_by_key(a->site, NULL, &s, err);
     if (rc == 0 || s.count > 0)
         report_hits(a, &s);
     search_release(&s);

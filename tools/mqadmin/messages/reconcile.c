@@ -6,7 +6,6 @@
 
 #include "admin/stats/verdict.h"
 #include "common/base/clock.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cli/unknown_names.h"
 
@@ -19,20 +18,6 @@
 #define EXIT_LOST      4
 
 /* ---- values ---- */
-
-/* People see `text`, programs null. */
-static void report_none(struct admin *a, const char *text)
-{
-    report_json(a, str_of(a->json ? "null" : text));
-}
-
-static void report_count(struct admin *a, bool known, int64_t count)
-{
-    if (known)
-        report_i64(a, count);
-    else
-        report_none(a, "-");
-}
 
 static void report_name(struct admin *a, const char *name)
 {
@@ -59,11 +44,11 @@ static void report_sends(struct admin *a, const struct books_topic *t, int64_t m
 {
     report_text(a, t->name);
     report_minute(a, minute);
-    report_count(a, s->reported, s->sent);
-    report_count(a, s->reported, s->acknowledged);
-    report_count(a, s->reported, s->failed);
-    report_count(a, s->reported, s->spooled);
-    report_count(a, s->reported, s->replayed);
+    report_known(a, s->reported, s->sent);
+    report_known(a, s->reported, s->acknowledged);
+    report_known(a, s->reported, s->failed);
+    report_known(a, s->reported, s->spooled);
+    report_known(a, s->reported, s->replayed);
     report_i64(a, s->stored);
     report_i64(a, s->waiting);
 }
@@ -97,8 +82,8 @@ static void report_deliveries(struct admin *a, const struct books_topic *t, cons
     report_minute(a, minute);
     report_text(a, g->name);
     report_i64(a, d->wanted);
-    report_count(a, d->reported, d->delivered);
-    report_count(a, d->reported, d->finished);
+    report_known(a, d->reported, d->delivered);
+    report_known(a, d->reported, d->finished);
     report_i64(a, d->passed);
     report_i64(a, d->retrying);
     report_i64(a, d->dead);
@@ -151,7 +136,7 @@ static void report_findings(struct admin *a, const struct verdict *v)
         report_minute(a, f->first_minute);
         report_minute(a, f->last_minute);
         report_name(a, f->group ? f->group->name : NULL);
-        report_count(a, f->count > 0, f->count);
+        report_known(a, f->count > 0, f->count);
         report_text(a, f->kind->name);
         report_name(a, f->client ? f->client->id : NULL);
         report_bool(a, f->kind->weight > WEIGHT_NOTE);
@@ -229,7 +214,7 @@ static int reconcile(struct admin *a, struct err *err)
                       .only_group = admin_value(a, 'g'),
                       .now_ms = (int64_t)clock_wall_ms()};
     int rc = read_minutes(a, &b, err);
-    rc = rc != 0 ? rc : reconcile_read(admin_site(a), &b, err);
+    rc = rc != 0 ? rc : reconcile_read(a->site, &b, err);
     if (rc == 0 && !b.topics)
         rc = err_set(err, ERR_NOT_FOUND,
                      "no client has reported since then: name a topic with -t, or set enableReconciliation");

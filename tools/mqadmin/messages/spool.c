@@ -1,7 +1,6 @@
 /* spool.c - spoolList, spoolExport: read a producer's local spool. They need no cluster and change nothing. */
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
 #include "admin/messages/jsonl.h"
 #include "common/base/clock.h"

@@ -7,7 +7,6 @@
 #include "client/route/logical.h"
 #include "common/base/escape.h"
 #include "common/files/stream.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/messages/stop.h"
@@ -147,7 +146,7 @@ static int read_options(struct tail *t, struct err *err)
 static void report_absent_groups(struct admin *a, const struct read_options *o)
 {
     struct err which;
-    if (o->filter.broker || absent_check(admin_site(a), NULL, o->filter.topic, &which) == 0)
+    if (o->filter.broker || absent_check(a->site, NULL, o->filter.topic, &which) == 0)
         return;
     report_notice("incomplete, %s", which.text);
     a->exit_status = o->stops_at_end;
@@ -159,7 +158,7 @@ static int tail(struct admin *a, struct err *err)
     lmq_client *client = NULL;
     struct topic_reader *reader = NULL;
     int rc = read_options(&t, err);
-    rc = rc != 0 ? rc : admin_start_client(a, &client, err);
+    rc = rc != 0 ? rc : admin_start_client(a, CLIENT_PLAIN, &client, err);
     rc = rc != 0 ? rc : topic_reader_open(client, &t.options, &reader, err);
     if (rc == 0) {
         report_absent_groups(a, &t.options);

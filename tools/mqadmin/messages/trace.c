@@ -4,7 +4,6 @@
 #include "admin/messages/inquiry.h"
 #include "common/base/escape.h"
 #include "common/protocol/codes.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
 static const char *trace_topic(const struct admin *a, char letter)
@@ -47,7 +46,7 @@ static int query_trace(struct admin *a, struct err *err)
         return ERR_INVALID;
     s.max = (uint32_t)max;
     struct traces t = {0};
-    int rc = inquire_traces(admin_site(a), &s, &t, err);
+    int rc = inquire_traces(a->site, &s, &t, err);
     if (t.count == 0 && (rc == 0 || rc == ERR_NO_ROUTE))
         rc = err_set(err, ERR_NOT_FOUND,
                      "no record of %s in %s. Records need enableMsgTrace, and are found by the sender's id; "
@@ -101,8 +100,7 @@ static void report_life(struct admin *a, const struct life *l)
                                            {"#Who", NULL, -21},  {"#Details", NULL, 0}, {0}};
     static const struct column groups[] = {
         {"#Group", NULL, -23}, {"#State", NULL, -13}, {"#Attempts", NULL, -9}, {"#Why", NULL, 0}, {0}};
-    report_field(a, "Message: ", NULL);
-    report_text(a, l->id);
+    report_labelled(a, "Message: ", NULL, l->id);
     report_table(a, NULL, events);
     for (uint32_t i = 0; i < l->event_count; i++)
         report_event(a, &l->events[i]);
@@ -115,16 +113,14 @@ static void report_life(struct admin *a, const struct life *l)
         report_text(a, l->groups[i].why);
     }
     for (uint32_t i = 0; i < l->gap_count; i++) {
-        report_field(a, "unknown: ", NULL);
-        report_text(a, l->gaps[i].text);
+        report_labelled(a, "unknown: ", NULL, l->gaps[i].text);
     }
 }
 
 static int message_life(struct admin *a, struct err *err)
 {
     struct life l = {0};
-    int rc =
-        inquire_life(admin_site(a), admin_value(a, 'i'), admin_value(a, 't'), trace_topic(a, 'r'), &l, err);
+    int rc = inquire_life(a->site, admin_value(a, 'i'), admin_value(a, 't'), trace_topic(a, 'r'), &l, err);
     if (rc == 0 && (a->json || admin_has(a, 'o'))) {
         struct admin_out out;
         admin_out_begin(&out);

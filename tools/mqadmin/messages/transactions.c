@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "admin/messages/find.h"
+#include "admin/messages/jsonl.h"
 #include "admin/operations.h"
 #include "client/message/wire.h"
 #include "common/base/clock.h"
@@ -37,7 +38,7 @@ static void read_half(const struct stored *m, struct half *h)
                        .queue_offset = (uint64_t)m->queue_offset,
                        .queue_id = queue_id,
                        .store_ms = m->store_ms};
-    offset_id_format(m->store_ip, m->store_ip_len, m->store_port, h->position, h->id);
+    stored_offset_id(m, h->id);
     (void)str_copy(message_property(m->properties, PROP_REAL_TOPIC), h->topic, sizeof h->topic);
     (void)str_copy(message_property(m->properties, PROP_PRODUCER_GROUP), h->group, sizeof h->group);
     (void)str_copy(message_property(m->properties, PROP_UNIQ_KEY), h->name, sizeof h->name);
@@ -48,7 +49,7 @@ static int load_half(struct admin *a, const struct route_broker *b, uint64_t pos
 {
     struct answer r;
     struct stored m;
-    int rc = find_at(admin_site(a), b, position, &r, &m, err);
+    int rc = find_at(a->site, b, position, &r, &m, err);
     if (rc != 0)
         return rc;
     uint64_t half = (uint64_t)m.prepared_offset;
@@ -74,7 +75,7 @@ static int find_named(struct admin *a, const struct route *c, const char *name, 
     for (uint32_t i = 0; i < c->broker_count; i++) {
         struct found_copy copy;
         struct err why;
-        int failed = find_copy(admin_site(a), &c->brokers[i], TOPIC_HALVES, &want, &copy, &why);
+        int failed = find_copy(a->site, &c->brokers[i], TOPIC_HALVES, &want, &copy, &why);
         if (failed == 0 && (rc != 0 || copy.store_ms > out->store_ms)) {
             *out = copy;
             rc = 0;
@@ -100,7 +101,7 @@ static int find_offset_id(struct admin *a, const char *id, char out[OFFSET_ID_MA
     if (a->namesrv.count == 0)
         return err_set(err, ERR_INVALID,
                        "this id was made by its sender: give -n, and all brokers are asked");
-    int rc = admin_cluster_load(a, &c, err);
+    int rc = site_brokers(a->site, &c, err);
     if (rc != 0)
         return rc;
     rc = find_named(a, c, id, &half, err);
@@ -159,16 +160,12 @@ static int list_broker(struct listing *l, const struct route_broker *b, struct e
 {
     int64_t from = 0;
     for (bool first = true; from >= 0 && (l->left >= 0 || first); first = false) {
-        struct remoting_out q;
-        remoting_request(&q, REMOTING_JSON, TRANSACTION_LIST, 0, false);
+        struct remoting_out q = request_of(TRANSACTION_LIST);
         remoting_put_i64(&q, "from", from);
         remoting_put_i64(&q, "maxNums", l->left < 1 ? 1 : l->left < PAGE ? l->left : PAGE);
-        if (admin_has(l->a, 'g'))
-            remoting_put_str(&q, "producerGroup", str_of(admin_value(l->a, 'g')));
-        struct answer r;
+        admin_put_option(l->a, &q, "producerGroup", 'g');
         struct json_doc *doc;
-        int rc = admin_ask_group(l->a, b, &q, &r, err);
-        rc = rc != 0 ? rc : site_parse(&r, &doc, err);
+        int rc = site_group_json(l->a->site, b, &q, &doc, err);
         if (rc != 0)
             return rc;
         for (const struct json *row = json_first(json_root(doc), "transactions"); row && l->left-- > 0;
@@ -186,7 +183,7 @@ static int tx_list(struct admin *a, struct err *err)
     struct listing l = {.a = a};
     struct route *c;
     int rc = admin_number(a, 'c', SHOWN_DEFAULT, 1, INT64_MAX, &l.left, err);
-    rc = rc != 0 ? rc : admin_cluster_load(a, &c, err);
+    rc = rc != 0 ? rc : site_brokers(a->site, &c, err);
     if (rc != 0)
         return rc;
     report_table(a, NULL, list_columns);
@@ -225,7 +222,7 @@ static bool has_passed(struct admin *a, const struct route_broker *b, const char
     struct err err;
     wire_about_queue(&q, QUERY_CONSUMER_OFFSET, group, topic, queue_id);
     request_physical(&q);
-    if (admin_ask_group(a, b, &q, &r, &err) != 0)
+    if (site_ask_group(a->site, b, &q, STR(""), &r, &err) != 0)
         return false; /* it has no offset there */
     bool passed = answer_i64(&r, "offset", -1) > offset;
     answer_release(&r);
@@ -244,12 +241,12 @@ static int look_at_group(struct admin *a, const struct route_broker *b, const st
     snprintf(dead, sizeof dead, "%s%s", DLQ_PREFIX, group);
     struct wanted_copy want = {.name = h->name, .after = message->position, .last = true};
     *out = (struct consumed){"CONSUMED", 0};
-    int rc = find_copy(admin_site(a), b, dead, &want, &last, err);
+    int rc = find_copy(a->site, b, dead, &want, &last, err);
     if (rc == 0) {
         *out = (struct consumed){"DEAD_LETTER", last.reconsume_times};
         return 0;
     }
-    rc = rc == ERR_NOT_FOUND ? find_copy(admin_site(a), b, retry, &want, &again, err) : rc;
+    rc = rc == ERR_NOT_FOUND ? find_copy(a->site, b, retry, &want, &again, err) : rc;
     if (rc != 0 && rc != ERR_NOT_FOUND)
         return rc;
     bool came_again = rc == 0;
@@ -258,7 +255,7 @@ static int look_at_group(struct admin *a, const struct route_broker *b, const st
         want.after = again.position;
     }
     want.real_topic = retry;
-    rc = find_copy(admin_site(a), b, TOPIC_DELAYED, &want, &last, err);
+    rc = find_copy(a->site, b, TOPIC_DELAYED, &want, &last, err);
     if (rc == 0)
         *out = (struct consumed){"WAITS_FOR_RETRY", last.reconsume_times};
     else if (rc != ERR_NOT_FOUND)
@@ -273,18 +270,14 @@ static int look_at_group(struct admin *a, const struct route_broker *b, const st
 static int show_groups(struct admin *a, const struct route_broker *b, const struct half *h,
                        const struct found_copy *message, struct admin_out *json, struct err *err)
 {
-    struct remoting_out q;
-    struct answer r;
     struct json_doc *doc;
-    request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, str_of(h->topic));
-    int rc = admin_ask_group(a, b, &q, &r, err);
-    rc = rc != 0 ? rc : site_parse(&r, &doc, err);
+    struct remoting_out q = request_with(QUERY_TOPIC_CONSUME_BY_WHO, "topic", str_of(h->topic));
+    int rc = site_group_json(a->site, b, &q, &doc, err);
     if (rc != 0)
         return rc;
-    const struct json *names = json_get(json_root(doc), "groupList");
     if (!a->json)
         escape_printf("\n%-48s  %-16s  %s\n", "#Consumer Group", "#Status", "#Failures");
-    for (const struct json *name = names ? names->first : NULL; name && rc == 0; name = name->next) {
+    for (const struct json *name = site_first(doc, "groupList"); name && rc == 0; name = name->next) {
         char group[256];
         struct consumed c;
         if (!str_copy(json_str(name), group, sizeof group))
@@ -344,7 +337,7 @@ static int show_message(struct admin *a, const struct route_broker *b, const str
                         struct admin_out *json, struct err *err)
 {
     struct found_copy m;
-    int rc = find_copy(admin_site(a), b, h->topic,
+    int rc = find_copy(a->site, b, h->topic,
                        &(struct wanted_copy){.name = h->name, .after = (int64_t)h->position}, &m, err);
     if (rc == ERR_NOT_FOUND && !a->json)
         escape_printf("%-20s %s\n", "Message:", err->text);
@@ -373,18 +366,15 @@ static int tx_status(struct admin *a, struct err *err)
     char id[OFFSET_ID_MAX + 1];
     uint64_t position;
     int rc = find_offset_id(a, admin_value(a, 'i'), id, err);
-    rc = rc != 0 ? rc : find_place(admin_site(a), id, &b, &position, err);
+    rc = rc != 0 ? rc : find_place(a->site, id, &b, &position, err);
     rc = rc != 0 ? rc : load_half(a, &b, position, &h, err);
     if (rc != 0)
         return rc;
-    struct remoting_out q;
-    struct answer r;
     struct json_doc *doc;
-    remoting_request(&q, REMOTING_JSON, TRANSACTION_STATUS, 0, false);
+    struct remoting_out q = request_of(TRANSACTION_STATUS);
     remoting_put_i64(&q, "commitLogOffset", (int64_t)h.position);
     remoting_put_i64(&q, "tranStateTableOffset", (int64_t)h.queue_offset);
-    rc = admin_ask_group(a, &b, &q, &r, err);
-    rc = rc != 0 ? rc : site_parse(&r, &doc, err);
+    rc = site_group_json(a->site, &b, &q, &doc, err);
     if (rc != 0)
         return rc;
     struct admin_out json;
@@ -420,17 +410,14 @@ static int resume_trans_check(struct admin *a, struct err *err)
     struct route_broker b;
     uint64_t position;
     int rc = find_offset_id(a, admin_value(a, 'i'), id, err);
-    rc = rc != 0 ? rc : find_place(admin_site(a), id, &b, &position, err);
+    rc = rc != 0 ? rc : find_place(a->site, id, &b, &position, err);
     if (rc != 0)
         return rc;
-    struct remoting_out q;
-    struct answer r;
-    request_about_topic(&q, RESUME_CHECK_HALF_MESSAGE, STR(TOPIC_GIVEN_UP));
+    struct remoting_out q = request_with(RESUME_CHECK_HALF_MESSAGE, "topic", STR(TOPIC_GIVEN_UP));
     remoting_put_str(&q, "msgId", str_of(id));
-    rc = admin_ask_group(a, &b, &q, &r, err);
+    rc = site_ask_group(a->site, &b, &q, STR(""), NULL, err);
     if (rc != 0)
         return rc;
-    answer_release(&r);
     escape_printf(a->json ? "{\"offsetMsgId\":\"%s\",\"outcome\":\"UNDECIDED\"}\n"
                           : "transaction %s is undecided again, and its producers are asked\n",
                   id);

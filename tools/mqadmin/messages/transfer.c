@@ -1,10 +1,8 @@
 /* transfer.c - exportMessages, importMessages: between a topic and a file of JSON lines (admin/messages/jsonl.h). */
 #include "tools/mqadmin/messages/transfer.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #include "admin/messages/jsonl.h"
 #include "admin/messages/overwrite_guard.h"
@@ -12,26 +10,10 @@
 #include "admin/messages/waiting.h"
 #include "admin/scaling/inventory.h"
 #include "admin/static_layout.h"
-#include "common/base/escape.h"
 #include "common/base/jsonstr.h"
 #include "common/base/mem.h"
-#include "common/files/stream.h"
-#include "common/text/user_file.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
-
-struct file {
-    const char *path;
-    FILE *stream;
-    int64_t messages;
-    struct static_layout layout; /* of the topic */
-};
-
-static int file_failed(const struct file *f, struct err *err)
-{
-    return err_set(err, ERR_IO, "%s: %s", f->path, strerror(errno));
-}
 
 static void report_count(struct admin *a, int64_t messages, const char *things, const char *done)
 {
@@ -208,7 +190,7 @@ static int export_complete(struct admin *a, struct err *err)
         return err_set(err, ERR_INVALID, "--complete goes with no filter by key, tag or time");
     struct complete_export e = {.topic = admin_value(a, 't')};
     struct scan_filter filter = scan_everything(e.topic);
-    struct site site = admin_site(a);
+    struct site site = a->site;
     int rc = site_brokers(site, &e.groups, err);
     rc = rc != 0 ? rc : inventories_load(site, e.groups, INVENTORY_STATIC, &e.all, err);
     rc = rc != 0 ? rc : waiting_check_none(site, e.groups, e.topic, err);
@@ -231,7 +213,7 @@ static int export_messages(struct admin *a, struct err *err)
     struct scan scan = {0};
     int rc = transfer_filter(a, admin_value(a, 't'), &filter, err);
     filter.key = admin_value(a, 'k');
-    rc = rc != 0 ? rc : scan_open(&scan, admin_site(a), &filter, err);
+    rc = rc != 0 ? rc : scan_open(&scan, a->site, &filter, err);
     rc = rc != 0 ? rc : transfer_export(a, &scan, "messages", err);
     scan_close(&scan);
     return rc;
@@ -253,8 +235,9 @@ static const struct admin_verb export_messages_verb = {
 
 struct import {
     struct admin *a;
-    struct file file;
-    int64_t first_line;
+    struct input file;
+    bool has_warned;             /* of bytes that are not UTF-8 */
+    struct static_layout layout; /* of the topic */
     struct route *route;
     struct overwrite_guard guard;
     lmq_producer *producer; /* NULL while the file is only checked */
@@ -269,7 +252,7 @@ lmq_queue transfer_queue_of(const struct jsonl *l, const struct route *route,
 
 static int send_line(struct import *im, const struct jsonl *l, struct err *err)
 {
-    lmq_queue q = transfer_queue_of(l, im->route, &im->file.layout.mapping);
+    lmq_queue q = transfer_queue_of(l, im->route, &im->layout.mapping);
     lmq_message *m;
     int rc = resend_copy(&l->m, q.broker, admin_value(im->a, 't'), STR(""), &m, err);
     if (rc != 0)
@@ -311,8 +294,14 @@ int transfer_read(struct str text, const char *topic, const struct overwrite_gua
     return rc != 0 ? rc : overwrite_guard_check(guard, &out->m, written_ms(out), err);
 }
 
-static int take_line(struct import *im, struct str text, struct err *err)
+static int take_line(void *import, struct str text, struct err *err)
 {
+    struct import *im = import;
+    if (!im->has_warned && !jsonstr_is_utf8(text)) {
+        report_notice("%s, line %" PRId64 " is not UTF-8: such bytes are sent as they are", im->file.path,
+                      im->file.line);
+        im->has_warned = true;
+    }
     struct jsonl line;
     int rc = transfer_read(text, admin_value(im->a, 't'), &im->guard, &line, err);
     if (rc == 0 && im->producer)
@@ -321,49 +310,13 @@ static int take_line(struct import *im, struct str text, struct err *err)
     return rc;
 }
 
-static int read_lines(struct import *im, struct user_lines *lines, struct err *err)
-{
-    const char *outcome =
-        im->producer ? "it may be stored, those before it are; -l goes on" : "nothing was sent";
-    bool warns = !im->producer;
-    for (int64_t number = 1;; number++) {
-        struct str text;
-        if (user_lines_next(lines, &text, err) != 0)
-            return err_set(err, err->code, "%s (%s): %s", im->file.path, outcome, err->text);
-        if (!text.p)
-            return 0;
-        if (number < im->first_line || jsonl_is_blank_or_comment(text))
-            continue;
-        if (warns && !jsonstr_is_utf8(text)) {
-            escape_fprintf(stderr,
-                           "mqadmin: %s, line %" PRId64 " is not UTF-8: such bytes are sent as they are\n",
-                           im->file.path, number);
-            warns = false;
-        }
-        if (take_line(im, text, err) != 0)
-            return err_set(err, err->code, "%s, line %" PRId64 " (%s): %s", im->file.path, number, outcome,
-                           err->text);
-        im->file.messages++;
-    }
-}
-
-static int read_file(struct import *im, struct err *err)
-{
-    struct file *f = &im->file;
-    if (lseek(fileno(f->stream), 0, SEEK_SET) != 0)
-        return file_failed(f, err);
-    f->messages = 0;
-    struct user_lines *lines = user_lines_new(fileno(f->stream), JSONL_MAX_BYTES);
-    int rc = read_lines(im, lines, err);
-    user_lines_free(lines);
-    return rc;
-}
-
 static int send_file(struct import *im, struct err *err)
 {
     lmq_client *client = NULL;
-    int rc = admin_start_producer(im->a, &client, &im->producer, err);
-    rc = rc != 0 ? rc : read_file(im, err);
+    int rc = admin_start_producer(im->a, CLIENT_PLAIN, &client, &im->producer, err);
+    rc = rc != 0
+             ? rc
+             : input_read(&im->file, "it may be stored, those before it are; -l goes on", take_line, im, err);
     lmq_producer_free(im->producer);
     lmq_client_free(client);
     return rc;
@@ -372,25 +325,24 @@ static int send_file(struct import *im, struct err *err)
 /* The file is read twice, so that one wrong line does not leave half of it sent. */
 static int import_messages(struct admin *a, struct err *err)
 {
-    struct import im = {.a = a, .file.path = stream_input_name(admin_value(a, 'f'))};
-    if (stream_open_seekable(admin_value(a, 'f'), &im.file.stream, err) != 0)
+    struct import im = {.a = a};
+    if (input_open(a, &im.file, err) != 0)
         return err->code;
-    int rc = admin_number(a, 'l', 1, 1, INT64_MAX, &im.first_line, err);
-    rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &im.route, err);
+    int rc = site_route(a->site, admin_value(a, 't'), &im.route, err);
     if (rc == 0 && route_write_queues(im.route) == 0)
         rc = err_set(err, ERR_NO_PERMISSION, "topic %s has no queue to write to", admin_value(a, 't'));
     struct err ignored; /* Sends to a group that does not answer fail by themselves. */
     if (rc == 0)
-        (void)!static_layout_load(admin_site(a), im.route, admin_value(a, 't'), &im.file.layout, &ignored);
+        (void)!static_layout_load(a->site, im.route, admin_value(a, 't'), &im.layout, &ignored);
     if (rc == 0 && !admin_has(a, 'O'))
-        rc = overwrite_guard_open(&im.guard, admin_site(a), admin_value(a, 't'), err);
-    rc = rc != 0 ? rc : read_file(&im, err);
+        rc = overwrite_guard_open(&im.guard, a->site, admin_value(a, 't'), err);
+    rc = rc != 0 ? rc : input_read(&im.file, "nothing was sent", take_line, &im, err);
     if (rc == 0 && !a->dry_run)
         rc = send_file(&im, err);
     if (rc == 0)
         report_count(a, im.file.messages, "messages", a->dry_run ? "importable" : "imported");
     fclose(im.file.stream);
-    static_layout_release(&im.file.layout);
+    static_layout_release(&im.layout);
     overwrite_guard_close(&im.guard);
     free(im.route);
     return rc;

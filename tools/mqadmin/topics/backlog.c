@@ -65,7 +65,7 @@ static bool find_oldest(struct admin *a, const struct summary *s, const struct r
     request_physical(&q);
     struct err err;
     out->asked = true;
-    if (site_reach_group(admin_site(a), b, &q, STR(""), &out->answer, NULL, &err) != 0)
+    if (site_reach_group(a->site, b, &q, STR(""), &out->answer, NULL, &err) != 0)
         return false;
     struct rd left = rd_of(answer_body(&out->answer).p, answer_body(&out->answer).len);
     struct stored m;
@@ -82,12 +82,7 @@ static bool find_oldest(struct admin *a, const struct summary *s, const struct r
 
 static void report_figure(struct admin *a, double figure)
 {
-    if (is_known(figure))
-        report_i64(a, (int64_t)figure);
-    else if (a->json)
-        report_node(a, NULL);
-    else
-        report_text(a, "-");
+    report_known(a, is_known(figure), is_known(figure) ? (int64_t)figure : 0);
 }
 
 static void report_span(struct admin *a, double ms)

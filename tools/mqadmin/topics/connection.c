@@ -15,7 +15,7 @@ static int ask_any(struct admin *a, const struct route *groups, struct remoting_
 {
     int rc = err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker");
     for (uint32_t i = 0; i < groups->broker_count && rc != 0; i++)
-        rc = admin_group_json(a, &groups->brokers[i], q, out, err);
+        rc = site_group_json(a->site, &groups->brokers[i], q, out, err);
     return rc;
 }
 
@@ -59,12 +59,11 @@ static void report_consumers(struct admin *a, const struct json_doc *doc)
 /* All brokers are candidates, not only those of the retry topic: a group that broadcasts may have none. */
 static int consumer_connection(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_CONSUMER_CONNECTION_LIST, 0, false);
+    struct remoting_out q = request_of(GET_CONSUMER_CONNECTION_LIST);
     remoting_put_str(&q, "consumerGroup", str_of(admin_value(a, 'g')));
     struct route *groups = NULL;
     struct json_doc *doc = NULL;
-    int rc = admin_has(a, 'b') ? admin_targets(a, &groups, err) : admin_cluster_load(a, &groups, err);
+    int rc = admin_chosen(a, &groups, err);
     rc = rc != 0 ? rc : ask_any(a, groups, &q, &doc, err);
     if (rc == 0)
         report_consumers(a, doc);
@@ -86,12 +85,11 @@ static const struct admin_verb consumer_connection_verb = {
 static int producer_connection(struct admin *a, struct err *err)
 {
     static const struct column columns[] = {{"", NULL, 0}, CLIENT_COLUMNS("", "", "", ""), {0}};
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_PRODUCER_CONNECTION_LIST, 0, false);
+    struct remoting_out q = request_of(GET_PRODUCER_CONNECTION_LIST);
     remoting_put_str(&q, "producerGroup", str_of(admin_value(a, 'g')));
     struct route *groups = NULL;
     struct json_doc *doc = NULL;
-    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &groups, err);
+    int rc = site_route(a->site, admin_value(a, 't'), &groups, err);
     rc = rc != 0 ? rc : ask_any(a, groups, &q, &doc, err);
     report_table(a, NULL, columns);
     unsigned number = 0;
@@ -132,10 +130,9 @@ static int producer(struct admin *a, struct err *err)
 {
     static const struct column columns[] = {
         {NULL, "producerGroup", 0}, {NULL, "instance", 0}, {"", NULL, 0}, {0}};
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_PRODUCER_INFO, 0, false);
+    struct remoting_out q = request_of(GET_ALL_PRODUCER_INFO);
     struct json_doc *doc;
-    int rc = admin_address_json(a, admin_value(a, 'b'), &q, &doc, err);
+    int rc = site_address_json(a->site, admin_value(a, 'b'), &q, &doc, err);
     report_table(a, NULL, columns);
     for (const struct json *group = site_first(doc, "data"); group; group = group->next)
         for (const struct json *p = group->first; p; p = p->next)

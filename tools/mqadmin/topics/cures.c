@@ -2,6 +2,7 @@
 #include "tools/mqadmin/topics/cures.h"
 
 #include <ctype.h>
+#include <sys/param.h>
 
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
@@ -80,11 +81,6 @@ static bool put_word(struct bld *out, const char *word)
     return true;
 }
 
-static uint64_t greater(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 static uint64_t number_of(struct str name, const struct summary *s)
 {
     struct place p = summary_bookmark(s).place;
@@ -95,12 +91,12 @@ static uint64_t number_of(struct str name, const struct summary *s)
     if (str_is(name, "max"))
         return p.end;
     if (str_is(name, "next"))
-        return greater(p.offset, p.begin) + 1;
+        return MAX(p.offset, p.begin) + 1;
     if (str_is(name, "newest"))
-        return greater(p.end, p.begin + NEWEST_MESSAGES) - NEWEST_MESSAGES;
+        return MAX(p.end, p.begin + NEWEST_MESSAGES) - NEWEST_MESSAGES;
     ENSURE(str_is(name, "wider"));
-    uint64_t queues = greater(RELAY_QUEUES_MIN, (uint64_t)RELAY_FACTOR * s->worst_share->queue_count);
-    return queues < RELAY_QUEUES_MAX ? queues : RELAY_QUEUES_MAX;
+    uint64_t queues = MAX(RELAY_QUEUES_MIN, (uint64_t)RELAY_FACTOR * s->worst_share->queue_count);
+    return MIN(queues, RELAY_QUEUES_MAX);
 }
 
 static bool put_value(struct bld *out, struct str name, const struct summary *s, const struct route_broker *b)

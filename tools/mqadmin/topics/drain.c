@@ -133,11 +133,11 @@ static int relay_topic(struct admin *a, struct err *err)
     struct drain_views views = {0};
     int rc = read_order(a, &o, err);
     const char *topic = o.source ? o.source : o.target;
-    rc = rc != 0 ? rc : ask_route(a->asker, &a->namesrv, topic, &brokers, err);
-    rc = rc != 0 ? rc : drain_change(admin_site(a), brokers, &o, &views, err);
+    rc = rc != 0 ? rc : site_route(a->site, topic, &brokers, err);
+    rc = rc != 0 ? rc : drain_change(a->site, brokers, &o, &views, err);
     if (rc == 0)
         report_change(a, &o, &views);
-    if (rc == 0 && absent_check(admin_site(a), NULL, topic, err) != 0)
+    if (rc == 0 && absent_check(a->site, NULL, topic, err) != 0)
         rc = err_set(err, ERR_IO, "incomplete, %s; repeat the command when it is back", err->text);
     drain_views_release(&views);
     free(brokers);
@@ -181,7 +181,7 @@ static int relay_status(struct admin *a, struct err *err)
     if (rc != 0)
         return rc;
     struct drain_views views = {0};
-    rc = drain_list(admin_site(a), brokers, admin_value(a, 't'), &views, err);
+    rc = drain_list(a->site, brokers, admin_value(a, 't'), &views, err);
     if (rc == 0 && views.count == 0)
         unknown_names_note(a);
     if (rc == 0 || views.count > 0)

@@ -4,7 +4,6 @@
 #include "admin/catalogue_status.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/planning.h"
 

@@ -1,5 +1,4 @@
 /* group.c - consumer groups: make, change, show and delete them. */
-#include <stdlib.h>
 
 #include "admin/plans/direct.h"
 #include "common/json/json_put.h"
@@ -162,7 +161,7 @@ static int show_config(struct admin *a, const struct route_broker *b, void *q, s
     static const struct column columns[] = {
         {NULL, "cluster", 0}, {NULL, "brokerName", 0}, {NULL, "config", 0}, {0}};
     struct json_doc *doc;
-    int rc = admin_group_json(a, b, q, &doc, err);
+    int rc = site_group_json(a->site, b, q, &doc, err);
     if (rc != 0)
         return rc;
     report_table(a, NULL, columns);
@@ -177,14 +176,8 @@ static int show_config(struct admin *a, const struct route_broker *b, void *q, s
 
 static int get_consumer_config(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_SUBSCRIPTIONGROUP_CONFIG, 0, false);
-    remoting_put_str(&q, "group", str_of(admin_value(a, 'g')));
-    struct route *all = NULL;
-    int rc = admin_cluster_load(a, &all, err);
-    rc = rc != 0 ? rc : each_group(a, all, show_config, &q, err);
-    free(all);
-    return rc;
+    struct remoting_out q = request_with(GET_SUBSCRIPTIONGROUP_CONFIG, "group", str_of(admin_value(a, 'g')));
+    return each_chosen(a, show_config, &q, err);
 }
 
 static const struct admin_verb get_consumer_config_verb = {
@@ -238,7 +231,7 @@ static int show_modes(struct admin *a, const struct route_broker *b, void *q, st
                                             {"#Shared Queues", "popShareQueueNum", 0},
                                             {0}};
     struct json_doc *doc;
-    int rc = admin_group_json(a, b, q, &doc, err);
+    int rc = site_group_json(a->site, b, q, &doc, err);
     if (rc != 0)
         return rc;
     report_table(a, NULL, columns);
@@ -259,8 +252,7 @@ static int show_modes(struct admin *a, const struct route_broker *b, void *q, st
 
 static int get_consume_mode(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_MESSAGE_REQUEST_MODE, 0, false);
+    struct remoting_out q = request_of(GET_ALL_MESSAGE_REQUEST_MODE);
     unknown_names_note(a);
     return each_target(a, show_modes, &q, err);
 }

@@ -20,7 +20,7 @@ static int ask_group(struct admin *a, const struct route_broker *b, void *arg, s
 {
     struct query *q = arg;
     struct json_doc *doc;
-    int rc = admin_group_json(a, b, &q->request, &doc, err);
+    int rc = site_group_json(a->site, b, &q->request, &doc, err);
     if (rc)
         return rc;
     report_text(a, b->name[0] ? b->name : b->replicas[0].address);
@@ -33,18 +33,12 @@ static int ask_group(struct admin *a, const struct route_broker *b, void *arg, s
 static int each_parent_group(struct admin *a, each_group_fn *fn, void *arg, struct err *err)
 {
     struct route *route;
-    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 'p'), &route, err);
+    int rc = site_route(a->site, admin_value(a, 'p'), &route, err);
     if (rc)
         return rc;
     rc = each_group(a, route, fn, arg, err);
     free(route);
     return rc;
-}
-
-static void put_option(struct remoting_out *request, const char *field, const struct admin *a, char letter)
-{
-    if (admin_has(a, letter))
-        remoting_put_str(request, field, str_of(admin_value(a, letter)));
 }
 
 static void report_number(struct admin *a, const struct json *object, const char *key)
@@ -83,7 +77,7 @@ static int broker_info(struct admin *a, struct err *err)
                                             {"#Groups", "groupMeta", 0},
                                             {0}};
     struct query q = {.report = report_broker};
-    remoting_request(&q.request, REMOTING_JSON, GET_BROKER_LITE_INFO, 0, false);
+    q.request = request_of(GET_BROKER_LITE_INFO);
     report_table(a, NULL, columns);
     return each_target(a, ask_group, &q, err);
 }
@@ -114,8 +108,8 @@ static int parent_info(struct admin *a, struct err *err)
                                             {"#Groups", "groups", 0},
                                             {0}};
     struct query q = {.report = report_parent};
-    remoting_request(&q.request, REMOTING_JSON, GET_PARENT_TOPIC_INFO, 0, false);
-    put_option(&q.request, "topic", a, 'p');
+    q.request = request_of(GET_PARENT_TOPIC_INFO);
+    admin_put_option(a, &q.request, "topic", 'p');
     report_table(a, NULL, columns);
     return each_parent_group(a, ask_group, &q, err);
 }
@@ -148,9 +142,9 @@ static int topic_info(struct admin *a, struct err *err)
                                             {"#Clients", "subscriber", 0},
                                             {0}};
     struct query q = {.report = report_topic};
-    remoting_request(&q.request, REMOTING_JSON, GET_LITE_TOPIC_INFO, 0, false);
-    put_option(&q.request, "parentTopic", a, 'p');
-    put_option(&q.request, FIELD_LITE_TOPIC, a, 'l');
+    q.request = request_of(GET_LITE_TOPIC_INFO);
+    admin_put_option(a, &q.request, "parentTopic", 'p');
+    admin_put_option(a, &q.request, FIELD_LITE_TOPIC, 'l');
     report_table(a, NULL, columns);
     return each_parent_group(a, ask_group, &q, err);
 }
@@ -183,10 +177,10 @@ static int client_info(struct admin *a, struct err *err)
                                             {"#LiteTopics", "liteTopicSet", 0},
                                             {0}};
     struct query q = {.report = report_client};
-    remoting_request(&q.request, REMOTING_JSON, GET_LITE_CLIENT_INFO, 0, false);
-    put_option(&q.request, "parentTopic", a, 'p');
-    put_option(&q.request, "group", a, 'g');
-    put_option(&q.request, "clientId", a, 'c');
+    q.request = request_of(GET_LITE_CLIENT_INFO);
+    admin_put_option(a, &q.request, "parentTopic", 'p');
+    admin_put_option(a, &q.request, "group", 'g');
+    admin_put_option(a, &q.request, "clientId", 'c');
     report_table(a, NULL, columns);
     return each_parent_group(a, ask_group, &q, err);
 }
@@ -215,7 +209,7 @@ static void report_lag(struct admin *a, const char *broker, struct str lite_topi
 static int ask_lag(struct admin *a, const struct route_broker *b, void *request, struct err *err)
 {
     struct json_doc *doc;
-    int rc = admin_group_json(a, b, request, &doc, err);
+    int rc = site_group_json(a->site, b, request, &doc, err);
     if (rc)
         return rc;
     const struct json *body = json_root(doc);
@@ -243,10 +237,9 @@ static int group_info(struct admin *a, struct err *err)
     int rc = admin_number(a, 'k', 20, 1, TOP_MAX, &top, err);
     if (rc)
         return rc;
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, GET_LITE_GROUP_INFO, 0, false);
-    put_option(&request, "group", a, 'g');
-    put_option(&request, FIELD_LITE_TOPIC, a, 'l');
+    struct remoting_out request = request_of(GET_LITE_GROUP_INFO);
+    admin_put_option(a, &request, "group", 'g');
+    admin_put_option(a, &request, FIELD_LITE_TOPIC, 'l');
     remoting_put_i64(&request, "topK", top);
     report_table(a, NULL, columns);
     return each_parent_group(a, ask_lag, &request, err);
@@ -271,12 +264,11 @@ static int reset_offset(struct admin *a, struct err *err)
     if (rc)
         return rc;
     bool is_plain = str_starts(str_of(admin_value(a, 'l')), LIGHT_PREFIX);
-    struct remoting_out request;
-    remoting_request(&request, REMOTING_JSON, INVOKE_BROKER_TO_RESET_OFFSET, 0, false);
-    put_option(&request, "group", a, 'g');
-    put_option(&request, "topic", a, is_plain ? 'l' : 'p');
+    struct remoting_out request = request_of(INVOKE_BROKER_TO_RESET_OFFSET);
+    admin_put_option(a, &request, "group", 'g');
+    admin_put_option(a, &request, "topic", is_plain ? 'l' : 'p');
     if (!is_plain)
-        put_option(&request, FIELD_LITE_TOPIC, a, 'l');
+        admin_put_option(a, &request, FIELD_LITE_TOPIC, 'l');
     remoting_put_i64(&request, "timestamp", ms);
     remoting_put_bool(&request, FIELD_ONLY_LITE, true);
     return each_parent_group(a, each_tell, &(struct errand){&request, STR(""), "reset at ", ""}, err);

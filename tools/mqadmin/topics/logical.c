@@ -2,7 +2,6 @@
 #include "tools/mqadmin/topics/logical.h"
 
 #include "common/base/mem.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
 struct named_layout {
@@ -24,7 +23,7 @@ int64_t logical_find(struct admin *a, struct logical_names *names, const char *t
         struct named_layout *added = &names->topics[names->count];
         i = ++names->count;
         str_copy(str_of(topic), added->topic, sizeof added->topic);
-        (void)!static_layout_of_topic(admin_site(a), topic, &added->layout, &ignored);
+        (void)!static_layout_of_topic(a->site, topic, &added->layout, &ignored);
         names->has_static |= added->layout.mapping.queue_count > 0;
     }
     return static_layout_logical(&names->topics[i - 1].layout, broker, id);
@@ -32,12 +31,7 @@ int64_t logical_find(struct admin *a, struct logical_names *names, const char *t
 
 void logical_report(struct admin *a, int64_t logical_id)
 {
-    if (logical_id >= 0)
-        report_i64(a, logical_id);
-    else if (a->json)
-        report_node(a, NULL);
-    else
-        report_text(a, "-");
+    report_known(a, logical_id >= 0, logical_id);
 }
 
 void logical_release(struct logical_names *names)

@@ -15,17 +15,6 @@
 
 /* ---- reporting ---- */
 
-/* Negative: there is none, or it is unknown. */
-static void report_number(struct admin *a, int64_t value)
-{
-    if (value >= 0)
-        report_i64(a, value);
-    else if (a->json)
-        report_node(a, NULL);
-    else
-        report_text(a, "-");
-}
-
 static void report_queues(struct admin *a, const struct plan *p)
 {
     static const struct column columns[] = {
@@ -40,7 +29,7 @@ static void report_queues(struct admin *a, const struct plan *p)
                                    s->repeated};
         report_text(a, s->broker);
         for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
-            report_number(a, numbers[i]);
+            report_known(a, numbers[i] >= 0, numbers[i]);
         report_text(a, planning_result(s));
     }
     struct plan_sums sums = plan_sums(p);
@@ -195,12 +184,12 @@ static void report_client(struct admin *a, const struct json *client)
         report_str(a, client->key);
         report_text(a, q.broker);
         report_i64(a, q.id);
-        report_number(a, json_i64(row, -1));
+        report_known(a, json_i64(row, -1) >= 0, json_i64(row, -1));
     }
     if (!client->first) { /* it has no queue, or has not answered */
         report_str(a, client->key);
         for (int column = 0; column < 3; column++)
-            report_number(a, -1);
+            report_none(a, "-");
     }
 }
 
@@ -212,18 +201,16 @@ static int consumer_status(struct admin *a, struct err *err)
                                             {"#offset", "offset", 0},
                                             {0}};
     struct route *r;
-    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &r, err);
+    int rc = site_route(a->site, admin_value(a, 't'), &r, err);
     if (rc != 0)
         return rc;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, INVOKE_BROKER_TO_GET_CONSUMER_STATUS, 0, false);
+    struct remoting_out q = request_of(INVOKE_BROKER_TO_GET_CONSUMER_STATUS);
     remoting_put_str(&q, "group", str_of(admin_value(a, 'g')));
     remoting_put_str(&q, "topic", str_of(admin_value(a, 't')));
-    if (admin_has(a, 'i'))
-        remoting_put_str(&q, "clientAddr", str_of(admin_value(a, 'i')));
+    admin_put_option(a, &q, "clientAddr", 'i');
     struct json_doc *doc = NULL;
     for (uint32_t i = 0; i < r->broker_count && !doc; i++) /* clients tell any broker of all their queues */
-        rc = admin_group_json(a, &r->brokers[i], &q, &doc, err);
+        rc = site_group_json(a->site, &r->brokers[i], &q, &doc, err);
     if (rc == 0)
         report_table(a, NULL, columns);
     for (const struct json *client = site_first(doc, "consumerTable"); client; client = client->next)

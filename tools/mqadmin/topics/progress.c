@@ -16,10 +16,8 @@ static void report_if(struct admin *a, bool known, int64_t value)
 {
     if (known)
         report_i64(a, value);
-    else if (a->json)
-        report_node(a, NULL);
     else
-        report_text(a, "N/A");
+        report_none(a, "N/A");
 }
 
 static void report_seconds(struct admin *a, int64_t wall_ms)
@@ -91,8 +89,7 @@ static void report_group(struct admin *a, const struct lags *l, bool clients)
     columns[CLIENT].title = clients ? "" : NULL;
     columns[LAST_TIME].width = names.has_static ? -19 : 0;
     columns[LOGICAL] = names.has_static ? (struct column){"", LOGICAL_KEY, 0} : (struct column){0};
-    report_field(a, NULL, "group");
-    report_text(a, admin_value(a, 'g'));
+    report_labelled(a, NULL, "group", admin_value(a, 'g'));
     report_note(a, "%-66s%-34s%-6s%-22s%-22s%-*s%-21s%-20s%s\n", "#Topic", "#Broker Name", "#QID",
                 "#Broker Offset", "#Consumer Offset", clients ? 21 : 0, clients ? "#Client IP" : "", "#Diff",
                 "#Inflight", names.has_static ? "#LastTime             " LOGICAL_TITLE : "#LastTime");
@@ -124,12 +121,10 @@ static bool is_known(struct admin *a, const struct route *r, const char *group, 
     bool known = !admin_has(a, 't');
     for (uint32_t i = 0; i < l->count && !known; i++)
         known = l->rows[i].offset >= 0;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_SUBSCRIPTIONGROUP_CONFIG, 0, false);
-    remoting_put_str(&q, "group", str_of(group));
+    struct remoting_out q = request_with(GET_SUBSCRIPTIONGROUP_CONFIG, "group", str_of(group));
     struct err why;
     for (uint32_t i = 0; i < r->broker_count && !known; i++)
-        known = admin_tell_group(a, &r->brokers[i], &q, STR(""), &why) == 0;
+        known = site_ask_group(a->site, &r->brokers[i], &q, STR(""), NULL, &why) == 0;
     return known;
 }
 
@@ -143,11 +138,11 @@ static int show_group(struct admin *a, const char *group, bool by_lag, struct er
     struct lags l = {0};
     for (uint32_t i = 0; i < r->broker_count; i++) {
         struct err why;
-        int failed = consumers_lags(admin_site(a), &r->brokers[i], group, admin_value(a, 't'), &l, &why);
+        int failed = consumers_lags(a->site, &r->brokers[i], group, admin_value(a, 't'), &l, &why);
         if (failed)
             rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
         else if (clients)
-            consumers_owners(admin_site(a), &r->brokers[i], group, &l);
+            consumers_owners(a->site, &r->brokers[i], group, &l);
     }
     lags_sort(&l, by_lag);
     if (l.count > 0 && is_known(a, r, group, &l))
@@ -247,10 +242,10 @@ static void report_flow(struct admin *a, const struct totals_row *topic, const s
     else
         report_node(a, NULL);
     report_i64(a, (int64_t)topic->in_a_day);
-    if (reader != topic || a->json)
-        report_if(a, reader != topic, (int64_t)reader->in_a_day);
+    if (reader != topic)
+        report_i64(a, (int64_t)reader->in_a_day);
     else
-        report_text(a, "NO_CONSUMER");
+        report_none(a, "NO_CONSUMER");
 }
 
 static int stats_all(struct admin *a, struct err *err)
@@ -265,7 +260,7 @@ static int stats_all(struct admin *a, struct err *err)
                                             {"", "outMsg24Hour", 13},
                                             {0}};
     struct route *known = NULL;
-    int rc = admin_has(a, 't') ? ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &known, err) : 0;
+    int rc = admin_has(a, 't') ? site_route(a->site, admin_value(a, 't'), &known, err) : 0;
     free(known);
     if (rc != 0)
         return rc;
@@ -336,12 +331,11 @@ static int broker_consume_stats(struct admin *a, struct err *err)
         admin_quantity(a, 't', "ms", 50000, 1, INT32_MAX, &timeout_ms, err) != 0 ||
         admin_bool(a, 'o', false, &ordered, err) != 0)
         return ERR_INVALID;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_BROKER_CONSUME_STATS, 0, false);
+    struct remoting_out q = request_of(GET_BROKER_CONSUME_STATS);
     remoting_put_bool(&q, "isOrder", ordered);
     struct json_doc *doc;
-    asker_wait_for(a->asker, (uint32_t)timeout_ms);
-    int rc = admin_address_json(a, admin_value(a, 'b'), &q, &doc, err);
+    asker_wait_for(a->site.asker, (uint32_t)timeout_ms);
+    int rc = site_address_json(a->site, admin_value(a, 'b'), &q, &doc, err);
     if (rc != 0)
         return rc;
     report_table(a, "queues", columns);

@@ -30,7 +30,7 @@ static void put_share(struct jw *w, const char *topic, const struct route *r, ui
 static int allocate_mq(struct admin *a, struct err *err)
 {
     struct route *r;
-    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &r, err);
+    int rc = site_route(a->site, admin_value(a, 't'), &r, err);
     if (rc != 0)
         return rc;
     uint32_t members = 0, member = 0;
@@ -96,12 +96,12 @@ static void report_index(struct admin *a, const struct json_doc *doc, int64_t of
 static int ask_first_broker(struct admin *a, struct remoting_out *q, struct json_doc **out, struct err *err)
 {
     if (admin_has(a, 'b'))
-        return admin_address_json(a, admin_value(a, 'b'), q, out, err);
+        return site_address_json(a->site, admin_value(a, 'b'), q, out, err);
     struct route *r = NULL;
-    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &r, err);
+    int rc = site_route(a->site, admin_value(a, 't'), &r, err);
     if (rc == 0 && r->broker_count == 0)
         rc = err_set(err, ERR_NO_ROUTE, "topic %s has no broker", admin_value(a, 't'));
-    rc = rc != 0 ? rc : admin_group_json(a, &r->brokers[0], q, out, err);
+    rc = rc != 0 ? rc : site_group_json(a->site, &r->brokers[0], q, out, err);
     free(r);
     return rc;
 }
@@ -114,14 +114,11 @@ static int query_cq(struct admin *a, struct err *err)
     rc = rc != 0 ? rc : admin_number(a, 'c', 10, 1, INT32_MAX, &count, err);
     if (rc != 0)
         return rc;
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, QUERY_CONSUME_QUEUE, 0, false);
-    remoting_put_str(&q, "topic", str_of(admin_value(a, 't')));
+    struct remoting_out q = request_with(QUERY_CONSUME_QUEUE, "topic", str_of(admin_value(a, 't')));
     remoting_put_i64(&q, "queueId", queue);
     remoting_put_i64(&q, "index", offset);
     remoting_put_i64(&q, "count", count);
-    if (admin_has(a, 'g'))
-        remoting_put_str(&q, "consumerGroup", str_of(admin_value(a, 'g')));
+    admin_put_option(a, &q, "consumerGroup", 'g');
     struct json_doc *doc = NULL;
     rc = ask_first_broker(a, &q, &doc, err);
     if (rc == 0)

@@ -72,10 +72,10 @@ static int show_client(struct admin *a, const struct route_broker *b, struct str
     static const struct column columns[] = {
         {"#ClientId", "clientId", 0}, {NULL, "info", 0}, {"", "error", 0}, {0}};
     struct json_doc *doc;
-    int rc = consumers_running(admin_site(a), b, admin_value(a, 'g'), client, admin_has(a, 's'), &doc, err);
+    int rc = consumers_running(a->site, b, admin_value(a, 'g'), client, admin_has(a, 's'), &doc, err);
     report_table(a, NULL, columns);
     report_str(a, client);
-    report_node(a, doc ? json_root(doc) : NULL);
+    report_node(a, json_root(doc));
     report_text(a, doc ? "" : err->text);
     if (doc && !a->json) {
         print_pairs(a, "Properties", site_first(doc, "properties"));
@@ -94,14 +94,14 @@ static int show_client(struct admin *a, const struct route_broker *b, struct str
 static int consumer_status(struct admin *a, struct err *err)
 {
     struct route *r;
-    int rc = admin_has(a, 'b') ? admin_targets(a, &r, err) : admin_cluster_named(a, NULL, &r, err);
+    int rc = admin_chosen(a, &r, err);
     if (rc != 0)
         return rc;
     /* The first broker group that knows members is asked about them. */
     struct json_doc *members = NULL;
     const struct route_broker *b = r->brokers;
     for (uint32_t i = 0; i < r->broker_count && !members; i++) {
-        rc = consumers_members(admin_site(a), &r->brokers[i], admin_value(a, 'g'), &members, err);
+        rc = consumers_members(a->site, &r->brokers[i], admin_value(a, 'g'), &members, err);
         b = members ? &r->brokers[i] : b;
     }
     if (r->broker_count > 0 && admin_has(a, 'i')) {
@@ -136,7 +136,7 @@ static void find_id(struct admin *a, const struct route_broker *b, int64_t posit
     struct stored m;
     struct err err;
     id[0] = '\0';
-    if (position <= 0 || find_at(admin_site(a), b, (uint64_t)position, &answer, &m, &err) != 0)
+    if (position <= 0 || find_at(a->site, b, (uint64_t)position, &answer, &m, &err) != 0)
         return;
     if (!str_copy(message_property(m.properties, PROP_UNIQ_KEY), id, MESSAGE_ID_SIZE) || !id[0])
         offset_id_format(m.store_ip, m.store_ip_len, m.store_port, (uint64_t)position, id);
@@ -148,8 +148,7 @@ static void report_stuck(struct admin *a, const struct route_broker *b, const ch
 {
     char id[MESSAGE_ID_SIZE], threads[512];
     find_id(a, b, r->stuck_position, id);
-    lags_busy_threads(json_get_str(info ? json_root(info) : NULL, "jstack"), group, id, threads,
-                      sizeof threads);
+    lags_busy_threads(json_get_str(json_root(info), "jstack"), group, id, threads, sizeof threads);
     report_text(a, group);
     report_text(a, r->queue.topic);
     report_text(a, r->queue.broker);
@@ -165,7 +164,7 @@ static void report_stuck(struct admin *a, const struct route_broker *b, const ch
 static int show_stuck_group(struct admin *a, const struct route_broker *b, const char *group, struct err *err)
 {
     struct lags l = {0};
-    int rc = consumers_lags(admin_site(a), b, group, NULL, &l, err);
+    int rc = consumers_lags(a->site, b, group, NULL, &l, err);
     if (rc == 0 && l.count == 0 && admin_has(a, 'g'))
         return err_set(err, ERR_NOT_FOUND, "no broker has offsets or subscriptions of consumer group %s",
                        group);
@@ -174,7 +173,7 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
         if (l.rows[i].stuck_ms >= 0)
             l.rows[stuck++] = l.rows[i];
     l.count = stuck;
-    consumers_owners(admin_site(a), b, group, &l);
+    consumers_owners(a->site, b, group, &l);
     struct json_doc *info = NULL;
     for (uint32_t i = 0; i < l.count; i++) {
         const struct lag_row *r = &l.rows[i];
@@ -182,7 +181,7 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
         if (i == 0 || strcmp(r->client, r[-1].client) != 0) {
             json_free(info);
             /* A client that does not answer has its row all the same, without a thread. */
-            (void)!consumers_running(admin_site(a), b, group, str_of(r->client), true, &info, &why);
+            (void)!consumers_running(a->site, b, group, str_of(r->client), true, &info, &why);
         }
         report_stuck(a, b, group, r, info);
     }

@@ -11,7 +11,6 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/planning.h"
 
@@ -178,7 +177,7 @@ static bool waits_only_for_operator(const struct plan *p)
 static bool is_unanswered(const struct admin *a, int rc)
 {
     return (rc == ERR_IO || rc == ERR_TIMEOUT || rc == ERR_CLOSED || rc == ERR_NOT_LEADER) &&
-           !asker_was_denied(a->asker);
+           !asker_was_denied(a->site.asker);
 }
 
 static bool has_same_steps(const struct plan *a, const struct plan *b)
@@ -195,7 +194,7 @@ static bool has_same_steps(const struct plan *a, const struct plan *b)
 /* Makes one plan and applies it. Sets *may_pass if a failure may be one of an election. */
 static int run_round(struct admin *a, struct run *r, bool *may_pass, struct err *err)
 {
-    struct runner runner = {.context = {.site = admin_site(a), .steps_max = PLANNING_STEPS_MAX},
+    struct runner runner = {.context = {.site = a->site, .steps_max = PLANNING_STEPS_MAX},
                             .preview = r->preview,
                             .args = admin_out_text(&r->args)};
     int rc = runner_plan(&runner, err);
@@ -217,15 +216,10 @@ static int run_round(struct admin *a, struct run *r, bool *may_pass, struct err 
     }
     rc = a->dry_run ? 0 : runner_apply(&runner, err);
     r->was_applied = rc == 0;
-    *may_pass = !asker_was_denied(a->asker); /* A broker refuses a move while its target has no leader. */
+    /* A broker refuses a move while its target has no leader. */
+    *may_pass = !asker_was_denied(a->site.asker);
     r->is_done = rc == 0 && (r->last_phase ? has_reached(p, r->last_phase) : true);
     return rc;
-}
-
-static void pause_for(struct admin *a, uint64_t ms)
-{
-    for (uint64_t end_ms = clock_mono_ms() + ms; clock_mono_ms() < end_ms;)
-        loop_turn(asker_loop(a->asker), PAUSE_MS / 5);
 }
 
 static int run_rounds(struct admin *a, struct run *r, uint64_t wait_ms, struct err *err)
@@ -246,7 +240,7 @@ static int run_rounds(struct admin *a, struct run *r, uint64_t wait_ms, struct e
             return 0;
         good_ms = rc == 0 ? now_ms : good_ms;
         if (rc != 0 || r->is_idle) /* A large cluster is asked less often. */
-            pause_for(a, rc != 0 ? PAUSE_MS : MAX(PAUSE_MS, 2 * (now_ms - round_ms)));
+            asker_pause(a->site.asker, rc != 0 ? PAUSE_MS : MAX(PAUSE_MS, 2 * (uint32_t)(now_ms - round_ms)));
     }
 }
 
@@ -341,16 +335,15 @@ static int check_retired(struct admin *a, struct err *err)
 {
     const char *name = admin_value(a, 'g');
     struct route *groups;
-    int rc = admin_cluster_load(a, &groups, err);
+    int rc = site_brokers(a->site, &groups, err);
     if (rc != 0)
         return rc;
     struct inventory inventory = {0};
     const struct route_broker *b = route_find(groups, name);
-    rc = b ? inventory_load(admin_site(a), b, INVENTORY_STATIC, &inventory, err)
+    rc = b ? inventory_load(a->site, b, INVENTORY_STATIC, &inventory, err)
            : err_set(err, ERR_NOT_FOUND, "no nameserver knows a broker group named %s", name);
     if (rc == 0) {
-        report_field(a, "Phase: ", "phase");
-        report_text(a, retirement_phase_name(inventory.phase));
+        report_labelled(a, "Phase: ", "phase", retirement_phase_name(inventory.phase));
         report_note(a, "%s %s be stopped.\n", name,
                     inventory.phase == RETIREMENT_RETIRED ? "may" : "is not retired, and must not");
         a->exit_status = inventory.phase == RETIREMENT_RETIRED ? 0 : EXIT_WAITS;

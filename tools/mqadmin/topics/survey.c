@@ -16,13 +16,11 @@ int survey_broker(struct admin *a, const struct route_broker *b, change_sink *ad
 {
     struct change_cursor cursor = {0};
     do {
-        struct remoting_out q;
-        remoting_request(&q, REMOTING_JSON, STATS_CHANGES, 0, false);
-        remoting_put_str(&q, "cursor", str_of(cursor.text));
+        struct remoting_out q = request_with(STATS_CHANGES, "cursor", str_of(cursor.text));
         struct answer page;
-        int rc = admin_ask_group(a, b, &q, &page, err);
+        int rc = site_ask_group(a->site, b, &q, STR(""), &page, err);
         if (rc == ERR_UNSUPPORTED && cursor.pages == 0)
-            return ask_row_by_row(&(struct row_by_row){admin_site(a), b, add, arg, false}, err);
+            return ask_row_by_row(&(struct row_by_row){a->site, b, add, arg, false}, err);
         if (rc != 0)
             return rc;
         rc = change_read_page(answer_body(&page), add, arg, &cursor);

@@ -3,49 +3,26 @@
 
 #include <stdlib.h>
 
-#include "admin/operations.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/topics/logical.h"
 
 #define RULE_WIDTH 158 /* of the line above the totals */
 #define ROWS_MAX   1000000u
 
-static const char *text_of(struct str s, char *text, size_t size)
-{
-    if (!str_copy(s, text, size))
-        text[0] = '\0';
-    return text;
-}
-
 /* ---- topicList ---- */
-
-static int load_topics(struct admin *a, struct json_doc **doc, struct err *err)
-{
-    struct remoting_out q;
-    remoting_request(&q, REMOTING_JSON, GET_ALL_TOPIC_LIST_FROM_NAMESERVER, 0, false);
-    struct answer r;
-    int rc = admin_ask_namesrv(a, &q, &r, err);
-    return rc == 0 ? site_parse(&r, doc, err) : rc;
-}
 
 /* Groups that consume the topic (300); NULL when nobody answers. */
 static struct json_doc *groups_of(struct admin *a, const char *topic, const struct route *r)
 {
-    struct remoting_out q;
-    request_about_topic(&q, QUERY_TOPIC_CONSUME_BY_WHO, str_of(topic));
-    struct answer answer;
+    struct remoting_out q = request_with(QUERY_TOPIC_CONSUME_BY_WHO, "topic", str_of(topic));
     struct json_doc *doc;
     struct err err;
-    if (r->broker_count == 0 || admin_ask_group(a, &r->brokers[0], &q, &answer, &err) != 0 ||
-        site_parse(&answer, &doc, &err) != 0)
-        return NULL;
-    return doc;
+    return site_group_json(a->site, &r->brokers[0], &q, &doc, &err) == 0 ? doc : NULL;
 }
 
 static void show_topic(struct admin *a, const char *topic, struct admin_out *json)
@@ -55,12 +32,11 @@ static void show_topic(struct admin *a, const char *topic, struct admin_out *jso
     struct json_doc *doc = NULL;
     const struct json *groups = NULL;
     struct err err;
-    if (ask_route(a->asker, &a->namesrv, topic, &r, &err) == 0 && r->broker_count > 0) {
+    if (site_route(a->site, topic, &r, &err) == 0 && r->broker_count > 0) {
         cluster = r->brokers[0].cluster;
         doc = groups_of(a, topic, r);
         groups = doc ? json_get(json_root(doc), "groupList") : NULL;
     }
-    char group[256];
     if (a->json) {
         jw_object(&json->w);
         jw_put_cstr(&json->w, "cluster", cluster);
@@ -74,7 +50,7 @@ static void show_topic(struct admin *a, const char *topic, struct admin_out *jso
         escape_printf("%-20s  %-48s  %-48s\n", cluster, topic, "");
     } else {
         for (const struct json *g = groups->first; g; g = g->next)
-            escape_printf("%-20s  %-48s  %-48s\n", cluster, topic, text_of(json_str(g), group, sizeof group));
+            escape_printf("%-20s  %-48s  %-48.*s\n", cluster, topic, (int)g->text.len, g->text.p);
     }
     json_free(doc);
     free(r);
@@ -83,20 +59,20 @@ static void show_topic(struct admin *a, const char *topic, struct admin_out *jso
 static int topic_list(struct admin *a, struct err *err)
 {
     bool full = admin_has(a, 'c');
+    struct remoting_out q = request_of(GET_ALL_TOPIC_LIST_FROM_NAMESERVER);
     struct json_doc *doc;
-    int rc = load_topics(a, &doc, err);
+    int rc = site_namesrv_json(a->site, &q, &doc, err);
     if (rc != 0)
         return rc;
     struct admin_out json;
-    const struct json *topics = json_get(json_root(doc), "topicList");
     admin_out_begin(&json);
     if (a->json)
         jw_array(&json.w);
     else if (full)
         escape_printf("%-20s  %-48s  %-48s\n", "#Cluster Name", "#Topic", "#Consumer Group");
     char topic[256];
-    for (const struct json *t = topics ? topics->first : NULL; t; t = t->next) {
-        text_of(json_str(t), topic, sizeof topic);
+    for (const struct json *t = site_first(doc, "topicList"); t; t = t->next) {
+        (void)str_copy(json_str(t), topic, sizeof topic);
         if (full && (str_starts(json_str(t), RETRY_PREFIX) || str_starts(json_str(t), DLQ_PREFIX)))
             continue;
         if (full)
@@ -164,11 +140,10 @@ static void report_route(struct admin *a, const struct route *r)
 
 static int topic_route(struct admin *a, struct err *err)
 {
-    struct remoting_out q;
-    request_about_topic(&q, GET_ROUTEINFO_BY_TOPIC, str_of(admin_value(a, 't')));
+    struct remoting_out q = request_with(GET_ROUTEINFO_BY_TOPIC, "topic", str_of(admin_value(a, 't')));
     remoting_put_bool(&q, "acceptStandardJsonOnly", true);
     struct answer r;
-    int rc = admin_ask_namesrv(a, &q, &r, err);
+    int rc = site_ask_namesrv(a->site, &q, &r, err);
     if (rc != 0)
         return rc;
     struct route *route;
@@ -220,7 +195,7 @@ static void take_row(const struct json *entry, struct queue_rows *rows)
         return;
     rows->at = mem_grow(rows->at, rows->count, &rows->cap, sizeof rows->at[0]);
     struct queue_row *r = &rows->at[rows->count++];
-    text_of(str_of(q.broker), r->broker, sizeof r->broker);
+    (void)str_copy(str_of(q.broker), r->broker, sizeof r->broker);
     r->id = q.id;
     r->min = json_get_i64(entry, "minOffset", 0);
     r->max = json_get_i64(entry, "maxOffset", 0);
@@ -230,13 +205,9 @@ static void take_row(const struct json *entry, struct queue_rows *rows)
 static int load_rows(struct admin *a, const struct route_broker *b, const char *topic,
                      struct queue_rows *rows, double *tps, struct err *err)
 {
-    struct remoting_out q;
-    request_about_topic(&q, GET_TOPIC_STATS_INFO, str_of(topic));
-    struct answer r;
-    int rc = admin_ask_group(a, b, &q, &r, err);
+    struct remoting_out q = request_with(GET_TOPIC_STATS_INFO, "topic", str_of(topic));
     struct json_doc *doc;
-    if (rc == 0)
-        rc = site_parse(&r, &doc, err);
+    int rc = site_group_json(a->site, b, &q, &doc, err);
     if (rc != 0)
         return rc;
     for (const struct json *e = json_first(json_root(doc), "offsetTable"); e; e = e->next)
@@ -282,7 +253,7 @@ int topic_status(struct admin *a, struct err *err)
     struct queue_rows rows = {0};
     double tps = 0;
     struct route *route;
-    int rc = ask_route(a->asker, &a->namesrv, topic, &route, err);
+    int rc = site_route(a->site, topic, &route, err);
     if (rc != 0)
         return rc;
     for (uint32_t i = 0; rc == 0 && i < route->broker_count; i++)
@@ -314,7 +285,7 @@ static int topic_cluster_list(struct admin *a, struct err *err)
 {
     static const struct column columns[] = {{"", "cluster", 0}, {0}};
     struct route *r;
-    int rc = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &r, err);
+    int rc = site_route(a->site, admin_value(a, 't'), &r, err);
     if (rc != 0)
         return rc;
     report_table(a, NULL, columns);

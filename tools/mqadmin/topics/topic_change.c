@@ -73,7 +73,7 @@ static int put_order(struct admin *a, const struct planning *c, int64_t queues, 
 {
     struct route *groups = runner_all_groups(&c->runner);
     struct bld text = bld_of(ADMIN_BODY_MAX);
-    int rc = queue_order_set(admin_site(a), admin_value(a, 't'), groups, queues, &text, err);
+    int rc = queue_order_set(a->site, admin_value(a, 't'), groups, queues, &text, err);
     struct str order = value_text(&text);
     if (rc == 0)
         report_done(a, a->namesrv_text, "set %s orderConf. isOrder=true, orderConf=[%.*s]",
@@ -97,18 +97,17 @@ static void report_config(struct admin *a, const struct topic_config *t)
 static void follow_inherited(struct admin *a, const struct planning *c, struct topic_config *t)
 {
     const struct step *s = c->runner.plan->steps;
-    struct remoting_out q;
     struct json_doc *doc;
     struct err ignored; /* RocketMQ 4 does not know this request, and inherits nothing. */
-    request_about_topic(&q, GET_TOPIC_CONFIG, str_of(s->topic));
+    struct remoting_out q = request_with(GET_TOPIC_CONFIG, "topic", str_of(s->topic));
     if (!admin_has(a, 'b') || admin_has(a, 'o') || a->dry_run || s->before || s->is_before_unknown ||
-        admin_group_json(a, c->targets->brokers, &q, &doc, &ignored) != 0)
+        site_group_json(a->site, c->targets->brokers, &q, &doc, &ignored) != 0)
         return;
     t->order = topic_config_of(json_root(doc), 0).order;
     json_free(doc);
     if (t->order && t->perm & PERM_WRITE &&
         (a->namesrv.count == 0 ||
-         queue_order_extend(admin_site(a), s->topic, c->targets->brokers, t->write_queues, &ignored) != 0))
+         queue_order_extend(a->site, s->topic, c->targets->brokers, t->write_queues, &ignored) != 0))
         planning_print_warning("orderNotTold");
 }
 
@@ -143,7 +142,7 @@ static bool may_resize(struct admin *a)
     struct err ignored;
     if (admin_has(a, 'F') || admin_has(a, 'b'))
         return false;
-    bool may = ask_route(a->asker, &a->namesrv, admin_value(a, 't'), &route, &ignored) == 0;
+    bool may = site_route(a->site, admin_value(a, 't'), &route, &ignored) == 0;
     for (uint32_t i = 0; may && i < route->broker_count; i++)
         may = route->brokers[i].mapping.queue_count == 0;
     free(route);
@@ -205,7 +204,7 @@ static const struct admin_verb update_topic_verb = {
 static int report_resize(struct admin *a, const struct route_broker *b, void *order, struct err *err)
 {
     struct resize_view view;
-    int rc = resize_check(admin_site(a), b, order, &view, err);
+    int rc = resize_check(a->site, b, order, &view, err);
     if (rc != 0)
         return rc;
     report_text(a, b->name);
@@ -228,7 +227,7 @@ static int resize_status(struct admin *a, struct err *err)
         {"#Waits For", "waitsFor", 0},       {0}};
     struct resize_order order = {.topic = admin_value(a, 't')};
     struct route *route;
-    int rc = ask_route(a->asker, &a->namesrv, order.topic, &route, err);
+    int rc = site_route(a->site, order.topic, &route, err);
     if (rc != 0)
         return rc;
     report_table(a, NULL, columns);
@@ -316,7 +315,7 @@ int admin_delete_topic(struct admin *a, const char *topic, struct err *err)
     if (rc != 0)
         return rc;
     report_done(a, cluster, "delete topic [%s] from cluster [%s] success.", topic, cluster);
-    rc = topics_delete_route(admin_site(a), topic, cluster, err);
+    rc = topics_delete_route(a->site, topic, cluster, err);
     if (rc == 0)
         report_done(a, a->namesrv_text, "delete topic [%s] from NameServer success.", topic);
     return rc;

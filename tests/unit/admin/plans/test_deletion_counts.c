@@ -40,13 +40,6 @@ bool asker_was_denied(const struct asker *a)
     return fake.denies;
 }
 
-struct remoting_out *request_about_topic(struct remoting_out *q, int32_t code, struct str topic)
-{
-    (void)topic;
-    remoting_request(q, REMOTING_JSON, code, 0, false);
-    return q;
-}
-
 const struct json *site_first(const struct json_doc *doc, const char *key)
 {
     return doc ? json_first(json_root(doc), key) : NULL;
