@@ -151,11 +151,25 @@ static const char *setting_of(const struct step *s)
     return s->kind == &permission_kind ? "brokerPermission" : s->subject;
 }
 
+/* The default retention of the archive yields to a longer one of the log. */
+static int read_archive_default(struct plan *p, const char *broker, char value[BROKER_SETTING_SIZE],
+                                struct err *err)
+{
+    char of_log[BROKER_SETTING_SIZE];
+    int rc = brokers_ask_setting(p, broker, model_name(ROW_FILE_RESERVED_TIME), of_log, err);
+    if (value_number(of_log) > value_number(value))
+        memcpy(value, of_log, sizeof of_log);
+    return rc;
+}
+
 static int read_setting(struct plan *p, struct step *s, uint32_t count, struct err *err)
 {
     (void)count;
     char value[BROKER_SETTING_SIZE];
     int rc = brokers_ask_setting(p, s->broker, setting_of(s), value, err);
+    const struct model_row *archive = model_row(ROW_ARCHIVE_RESERVED_TIME);
+    if (rc == 0 && strcmp(s->subject, archive->name) == 0 && strcmp(value, archive->usual) == 0)
+        rc = read_archive_default(p, s->broker, value, err);
     if (s->kind != &permission_kind) {
         value_set_text(&s->now, str_of(value));
         return rc;

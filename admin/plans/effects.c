@@ -35,16 +35,18 @@ static unsigned judge_rows(enum model_kind kind, const struct step *s)
     return effects;
 }
 
-/* "default" stands for the value in the broker's own file, which may be any. No broker counts what would go. */
+/* "default" stands for the value in the broker's own file, which may be any, like one that could not be read. No
+ * broker counts what would go. */
 static unsigned judge_setting(const struct step *s)
 {
     const struct model_row *row = model_find(MODEL_RETENTION, str_of(s->subject));
     struct json_doc *before = value_parse(s->before), *after = value_parse(s->after);
-    struct str wanted = json_str(json_root(after));
+    struct str wanted = str_trim(json_str(json_root(after)));
     char spelt[MODEL_TEXT_SIZE];
-    bool loses = row && (model_check(row, wanted, spelt, NULL) == 0
-                             ? model_effects(row, json_str(json_root(before)), wanted) != 0
-                             : str_is(wanted, "default"));
+    bool loses =
+        row && (model_check(row, wanted, spelt, NULL) == 0
+                    ? s->is_before_unknown || model_effects(row, json_str(json_root(before)), wanted) != 0
+                    : str_is(wanted, "default"));
     json_free(before);
     json_free(after);
     return loses ? EFFECT_LOSES_MESSAGES | EFFECT_DISCARDS : 0;
@@ -55,8 +57,9 @@ static unsigned judge_values(const struct step *s)
 {
     static const char *const kinds[MODEL_KINDS] = {
         [MODEL_TOPIC] = "topic", [MODEL_GROUP] = "group", [MODEL_QUOTA] = "quota", [MODEL_USER] = "user"};
-    unsigned effects =
-        s->password || (is_named(s, "user") && s->after && !s->before) ? EFFECT_WIDENS_ACCESS : 0;
+    unsigned effects = s->password || s->may_readmit || (is_named(s, "user") && s->after && !s->before)
+                           ? EFFECT_WIDENS_ACCESS
+                           : 0;
     if (value_equal(s->before, s->after))
         return effects;
     if (is_named(s, "rule"))
@@ -145,6 +148,6 @@ int effects_refuse(const struct plan *p, const struct step *s, unsigned effects,
                        s->after ? "expire" : "still be wanted", named_name(s), s->broker);
     if (effects & EFFECT_WIDENS_ACCESS)
         return err_set(err, ERR_INVALID, "access may be widened, and --grant allows that (%s on %s)",
-                       named_name(s), s->broker);
+                       named_name(s), s->may_readmit ? "a broker group that is down" : s->broker);
     return 0;
 }

@@ -134,7 +134,8 @@ static void add_setting_step(struct equalization *e, struct equalize_change *c)
     char member[ROUTE_NAME_MAX];
     ENSURE(str_copy(c->member, member, sizeof member));
     struct step *s = named_add_one(e->plan, &setting_kind, member, c->setting);
-    value_set_text(&s->before, c->before);
+    struct err ignored; /* The list of differences lacks what a default stands for. */
+    s->is_before_unknown = plan_read(e->plan, e->plan->count - 1, &ignored) != 0;
     value_set_text(&s->after, c->after);
     if (effects_of(e->plan, s) & EFFECT_LOSES_MESSAGES) {
         c->effect = EQUALIZE_SHORTENS;

@@ -48,7 +48,8 @@ struct step {
     bool is_implied;   /* Nobody has named it for this broker group: it only follows from a file's entry. */
     bool breaks_order; /* It adds a broker group to a topic that has ordered messages elsewhere. */
     bool is_local;     /* A hidden step is meant for its broker group only, and is not shared. */
-    bool is_before_unknown;    /* Only a direct plan allows that. */
+    bool may_readmit;  /* It gives a file's account to a group that is down, and may have revoked it. */
+    bool is_before_unknown;    /* Only a direct plan and a setting allow that. */
     int64_t min, max;          /* offsets of its queue */
     int64_t skipped, repeated; /* messages that a group will miss, or get again; -1: unknown */
     int64_t messages;          /* that are deleted, sent or moved; -1: unknown */

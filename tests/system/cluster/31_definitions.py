@@ -425,6 +425,13 @@ def revoked_access_returns_only_on_purpose(root):
         assert name == "Group:g" or send_code(replica(cluster, "b"), ANN) == NO_PERMISSION
         assert f"widens access, even where it was revoked: {name}\n" in file("apply")
         assert send_code(replica(cluster, "b"), ANN) == 0
+    # Nobody can ask a group that is down what it has revoked.
+    admin("deleteUser", "-b", f"127.0.0.1:{replica(cluster, 'b').port}", "-u", "ann")
+    replica(cluster, "b").kill()
+    until(lambda: cluster.leaders_listed() == {"a"}, "the nameserver misses b")
+    assert "--grant allows that (User:ann on a broker group that is down)" in strict(file)("apply", 1)
+    assert "widens" not in strict(file).edited("name: ann", "name: ann, brokers: [a]")("apply")
+    assert "widens access, even where it was revoked: User:ann\n" in file("apply")
 
 
 def at_terminal(command, answer):

@@ -260,11 +260,15 @@ def a_new_group_keeps_messages_as_long_as_the_others(root):
     assert equalize("--yes", "--names", "Retention") == {("changes", "Retention", "retainUnreadMessages")}
     assert retention("c") == ("2160", "true") and findings() == set()
 
-    def warns(value):
-        words = "updateBrokerConfig", "-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}", "-k", "fileReservedTime"
+    def warns(value, key="fileReservedTime"):
+        words = "updateBrokerConfig", "-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}", "-k", key
         done = subprocess.run([MQADMIN, *words, "-v", value], capture_output=True, text=True, timeout=WAIT_S, check=True)
         return "Messages may expire sooner" in done.stderr
 
+    # The archive's default of 30 days has yielded to the log's 90.
+    assert warns("60d", "archiveReservedTime") and equalize() == {("SHORTENS", "Retention", "archiveReservedTime")}
+    assert warns("default", "archiveReservedTime") and not warns("90d", "archiveReservedTime")
+    assert warns("default ", "archiveReservedTime")
     assert [warns(value) for value in ("91d", "2184", "default", "1")] == [False, False, True, True]
     configure(("-c", "DefaultCluster"), "readerExpiryMs", "30d")
     assert "sooner" not in admin("updateBrokerConfig", "-c", "DefaultCluster", "-k", "readerExpiryMs", "-v", "soon", want=1)

@@ -38,6 +38,8 @@ static void mark_scope(const struct comparison *c, struct step *s)
     const struct definition *d = entry_named_by(c, s);
     bool lists_groups = d && json_get(d->node, "brokers");
     s->is_local = lists_groups;
+    s->may_readmit =
+        s->kind->is_hidden && s->after && !lists_groups && members_first_absent(&c->plan->members);
     s->is_implied = d && s->kind == &topic_kind && (!s->after || (!s->before && !lists_groups));
 }
 
