@@ -70,4 +70,4 @@ if [[ $ARCHS == *x86_64* ]]; then
     part machines env BIN="$work/archive/bin" tests/acceptance/machines.sh
 fi
 echo "$passed passed, $failed failed, $skipped skipped"
-((failed == 0))
+((failed + skipped == 0)) # Files are published on this verdict, so nothing may go untested.

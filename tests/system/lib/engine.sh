@@ -110,7 +110,7 @@ export PATH=$work/bin:$PATH
 # at_most WHAT VALUE MAX
 at_most() {
     echo "$1: $2 (at most $3)"
-    awk -v value="$2" -v max="$3" 'BEGIN { exit !(value <= max) }'
+    awk -v value="$2" -v max="$3" 'BEGIN { exit !(value ~ /^[0-9]/ && value + 0 <= max) }'
 }
 
 # memory_mib [CONTAINER...]: what these, or all, use together.
