@@ -48,6 +48,12 @@ static int check_name(struct str name, const char *key, struct err *err)
                    key, ACCOUNT_NAME_MAX);
 }
 
+/* RocketMQ takes any name, and its users must stay revocable. So a direct plan leaves the characters to the broker. */
+static int check_subject(const struct plan *p, struct str name, const char *key, struct err *err)
+{
+    return p->context.target && name.len > 0 && name.len <= ACCOUNT_NAME_MAX ? 0 : check_name(name, key, err);
+}
+
 /* RocketMQ 5 gives only this remark if it has no store for accounts, which is its default. */
 #define ROCKETMQ_ACCOUNTS_ERROR "An system error occurred"
 
@@ -471,7 +477,7 @@ static int add_steps(struct plan *p, const struct step_kind *kind, const char *p
 static int add_user(struct plan *p, const char *arguments, struct err *err)
 {
     struct str name = json_get_str(p->args, "user");
-    if (check_members(p->args, "args", arguments, err) != 0 || check_name(name, "user", err) != 0)
+    if (check_members(p->args, "args", arguments, err) != 0 || check_subject(p, name, "user", err) != 0)
         return ERR_INVALID;
     int rc = add_steps(p, &user_kind, USER_PREFIX, name, err);
     return rc != 0 || p->context.target ? rc : plan_read(p, 0, err);
@@ -547,7 +553,7 @@ static int add_rule_steps(struct plan *p, struct err *err)
     int kind = model_word_index("User, Role", str_cut(&name, ':'), NULL);
     if (kind < 0)
         return err_set(err, ERR_INVALID, "subject must be User:NAME or Role:NAME");
-    int rc = check_name(name, "subject", err);
+    int rc = check_subject(p, name, "subject", err);
     rc = rc != 0 ? rc : add_steps(p, &rule_kind, kind == 0 ? USER_PREFIX : ROLE_PREFIX, name, err);
     return rc != 0 || kind != 0 || p->context.target ? rc : keep_groups_with_user(p, err);
 }

@@ -81,7 +81,7 @@ rocketmq_spawn closed broker java5 19590 brokerClusterName=RocketMQ brokerFastFa
     authenticationMetadataProvider=org.apache.rocketmq.auth.authentication.provider.LocalAuthenticationMetadataProvider \
     "initAuthenticationUser={\"username\":\"admin\",\"password\":\"$secret\"}"
 registered closed
-if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin KEY_FILE=$key_file python3 -B tests/system/lib/foreign_keys.py; then
+if NAMESRV_ADDR=$NAMESRV_ADDR BIN=$build/bin BROKER_PORT=19590 KEY_FILE=$key_file python3 -B tests/system/lib/foreign_keys.py; then
     passed=$((passed + 1))
 else
     failed=$((failed + 1))
