@@ -34,7 +34,7 @@ static const struct {
                       "To add it to one, name its broker with -b."},
     {"groupUnread", "The key may not read the group. Its other settings get their defaults on "
                     "RocketMQ or LedgerMQ before 0.7.0."},
-    {"batchQueue", "queue.type=BatchCQ is only a label here: "
+    {"batchQueue", "queue.type=BatchCQ is only a label in LedgerMQ: "
                    "every topic takes batches, and indexes each of their messages."},
     {"subjectMissing", "A broker group has no such topic or user (* is not a wildcard). The quota applies "
                        "there once it exists."},
