@@ -131,6 +131,13 @@ const struct json *site_first(const struct json_doc *doc, const char *key)
     return json_first(json_root(doc), key);
 }
 
+struct route_broker site_group_at(const char *address)
+{
+    struct route_broker b = {.replica_count = 1};
+    snprintf(b.replicas[0].address, sizeof b.replicas[0].address, "%s", address);
+    return b;
+}
+
 int site_route(struct site site, const char *topic, struct route **out, struct err *err)
 {
     int rc = err_set(err, ERR_NO_ROUTE, "nobody to ask for the route of topic %s", topic);

@@ -56,6 +56,8 @@ const struct json *site_first(const struct json_doc *doc, const char *key);
 /* For the requests that are answered with the field "offset". *offset is untouched after an error. */
 int site_ask_offset(struct site site, const struct route_broker *b, struct remoting_out *q, int64_t *offset,
                     struct err *err) MUSTCHECK;
+/* Returns a group without a name that has this one replica. */
+struct route_broker site_group_at(const char *address);
 /* A topic's route from the first nameserver that answers. ERR_NO_ROUTE if that has none. free(*out). */
 int site_route(struct site site, const char *topic, struct route **out, struct err *err) MUSTCHECK;
 /* All broker groups, by name. free(*out). */

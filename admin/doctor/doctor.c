@@ -3,11 +3,7 @@
 
 #include <stdio.h>
 
-#include "admin/doctor/doctor_cluster.h"
-#include "admin/doctor/doctor_coverage.h"
-#include "admin/doctor/doctor_scaling.h"
-#include "admin/doctor/doctor_sites.h"
-#include "admin/doctor/doctor_topics.h"
+#include "admin/doctor/doctor_checks.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/protocol/quorum.h"

@@ -1,5 +1,5 @@
 /* doctor_cluster.c - finds useless nameservers, strangers, members that miss changes, and differing settings. */
-#include "admin/doctor/doctor_cluster.h"
+#include "admin/doctor/doctor_checks.h"
 
 #include <sys/param.h>
 

@@ -1,5 +1,5 @@
-/* doctor_coverage.c - finds the servers that gave no facts, and the requests that failed; see doctor_coverage.h. */
-#include "admin/doctor/doctor_coverage.h"
+/* doctor_coverage.c - finds the servers that gave no facts, and the requests that failed; see doctor_checks.h. */
+#include "admin/doctor/doctor_checks.h"
 
 #include "admin/catalogue_status.h"
 

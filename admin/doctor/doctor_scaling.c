@@ -1,5 +1,5 @@
-/* doctor_scaling.c - finds static queues that are not served, and unfinished retirements; see doctor_scaling.h. */
-#include "admin/doctor/doctor_scaling.h"
+/* doctor_scaling.c - finds static queues that are not served, and unfinished retirements; see doctor_checks.h. */
+#include "admin/doctor/doctor_checks.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
-/* doctor_sites.c - says what the loss of a zone would cost, and which standbys fail; see doctor_sites.h. */
-#include "admin/doctor/doctor_sites.h"
+/* doctor_sites.c - says what the loss of a zone would cost, and which standbys fail; see doctor_checks.h. */
+#include "admin/doctor/doctor_checks.h"
 
 #include <stdio.h>
 #include <strings.h>

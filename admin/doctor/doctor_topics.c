@@ -1,5 +1,5 @@
-/* doctor_topics.c - compares the topics that leaders lack with a nameserver's list; see doctor_topics.h. */
-#include "admin/doctor/doctor_topics.h"
+/* doctor_topics.c - compares the topics that leaders lack with a nameserver's list; see doctor_checks.h. */
+#include "admin/doctor/doctor_checks.h"
 
 #include "common/base/cut.h"
 #include "common/base/mem.h"

@@ -45,10 +45,9 @@ static int put_groups(struct site site, const struct route_broker *b, const stru
 static void put_message(const struct route_broker *b, const struct stored *m, struct jw *w)
 {
     char id[OFFSET_ID_MAX + 1], host[HOST_TEXT_MAX];
-    struct str name = message_property(m->properties, PROP_UNIQ_KEY);
-    stored_offset_id(m, id);
+    struct str name = stored_id(m, id);
     stored_host(m->born_ip, m->born_ip_len, m->born_port, host);
-    jw_put_str(w, "msgId", name.len > 0 ? name : str_of(id));
+    jw_put_str(w, "msgId", name);
     jw_put_cstr(w, "offsetMsgId", id);
     jw_put_cstr(w, "broker", b->name);
     jw_put_str(w, "topic", m->topic);

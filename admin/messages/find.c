@@ -76,8 +76,7 @@ int find_place(struct site site, const char *id, struct route_broker *out, uint6
     int rc = parse_id(id, address, position, err);
     if (rc != 0)
         return rc;
-    *out = (struct route_broker){.replica_count = 1};
-    (void)str_copy(str_of(address), out->replicas[0].address, sizeof out->replicas[0].address);
+    *out = site_group_at(address);
     if (site.namesrv->count == 0)
         return 0;
     rc = site_brokers(site, &c, err);

@@ -35,10 +35,16 @@ struct plain_body stored_body(const struct stored *m)
     return body;
 }
 
-/* UTF-8 without control characters, but for tabs and line ends. */
 void stored_offset_id(const struct stored *m, char id[OFFSET_ID_MAX + 1])
 {
     offset_id_format(m->store_ip, m->store_ip_len, m->store_port, (uint64_t)m->physical_offset, id);
+}
+
+struct str stored_id(const struct stored *m, char offset_id[OFFSET_ID_MAX + 1])
+{
+    struct str name = message_property(m->properties, PROP_UNIQ_KEY);
+    stored_offset_id(m, offset_id);
+    return name.len > 0 ? name : str_of(offset_id);
 }
 
 void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HOST_TEXT_MAX])
@@ -66,10 +72,9 @@ void jsonl_begin(struct jw *w)
 void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m)
 {
     char id[OFFSET_ID_MAX + 1], host[HOST_TEXT_MAX];
-    struct str name = message_property(m->properties, PROP_UNIQ_KEY);
-    stored_offset_id(m, id);
+    struct str name = stored_id(m, id);
     jw_put_cstr(w, "offsetMsgId", id);
-    jw_put_str(w, "msgId", name.len > 0 ? name : str_of(id));
+    jw_put_str(w, "msgId", name);
     jw_put_str(w, "topic", stored_first_topic(m));
     jw_put_str(w, "storedIn", m->topic);
     jw_put_cstr(w, "brokerName", broker);

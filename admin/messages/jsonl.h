@@ -19,6 +19,8 @@ struct plain_body {
 struct plain_body stored_body(const struct stored *m);
 
 void stored_offset_id(const struct stored *m, char id[OFFSET_ID_MAX + 1]);
+/* Returns the id that the sender gave the message, or else `offset_id`, which is always written. */
+struct str stored_id(const struct stored *m, char offset_id[OFFSET_ID_MAX + 1]);
 void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HOST_TEXT_MAX]);
 /* Its topic; of a retry or dead letter, the one to which it was sent first, which is empty if it does not say. */
 struct str stored_first_topic(const struct stored *m);

@@ -69,6 +69,11 @@ bool inventories_list_earlier(const struct inventories *all, uint32_t group, str
     return false;
 }
 
+bool inventory_is_paused_for(const struct inventory *at, struct str topic, const char *group)
+{
+    return str_is(inventory_paused_for(inventory_topic(at, topic)), group);
+}
+
 bool inventories_have_ordered(const struct inventories *all, struct str topic)
 {
     for (uint32_t i = 0; i < all->count; i++)

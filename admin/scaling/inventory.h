@@ -49,6 +49,7 @@ bool inventory_is_ordinary(const struct json *topic);
 const struct json *inventory_topic(const struct inventory *inventory, struct str name);
 /* Returns the group whose retirement has paused this topic, or an empty text. */
 struct str inventory_paused_for(const struct json *topic);
+bool inventory_is_paused_for(const struct inventory *at, struct str topic, const char *group);
 /* Returns true if the topic takes sends there, apart from a pause. */
 bool inventory_is_writable(const struct inventory *inventory, const struct json *topic);
 /* Returns how many messages wait to be forwarded to other groups. */

@@ -72,16 +72,11 @@ static int add_static_topics(struct loss *l, struct err *err)
 
 /* ---- ordered topics ---- */
 
-static bool is_paused_at(const struct loss *l, const struct inventory *at, struct str topic)
-{
-    return str_is(inventory_paused_for(inventory_topic(at, topic)), l->name);
-}
-
 /* Returns the topic as the first group lists it that has paused it, or NULL. */
 static const struct json *find_paused(const struct loss *l, struct str topic)
 {
     for (uint32_t i = 0; i < l->all.count; i++)
-        if (is_paused_at(l, &l->all.of[i], topic))
+        if (inventory_is_paused_for(&l->all.of[i], topic, l->name))
             return inventory_topic(&l->all.of[i], topic);
     return NULL;
 }
@@ -100,7 +95,7 @@ static const struct json *find_ordinary(const struct loss *l, struct str topic)
 static void set_pause(struct loss *l, struct str topic, bool pauses)
 {
     for (const struct inventory *at = l->all.of; at < l->all.of + l->all.count; at++)
-        if (inventory_topic(at, topic) && is_paused_at(l, at, topic) != pauses)
+        if (inventory_topic(at, topic) && inventory_is_paused_for(at, topic, l->name) != pauses)
             retire_add_pause(l->plan, at->group->name, topic, l->name, pauses);
 }
 
@@ -261,7 +256,7 @@ static int ask_has_keys(const struct loss *l, struct str topic, bool *has_keys, 
 static bool is_paused_everywhere(const struct loss *l, struct str topic)
 {
     for (const struct inventory *at = l->all.of; at < l->all.of + l->all.count; at++)
-        if (inventory_topic(at, topic) && !is_paused_at(l, at, topic))
+        if (inventory_topic(at, topic) && !inventory_is_paused_for(at, topic, l->name))
             return false;
     return true;
 }

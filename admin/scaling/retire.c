@@ -33,15 +33,10 @@ static bool is_ordered(const struct retiring *r, const struct inventories *all, 
     return inventories_have_ordered(all, topic);
 }
 
-static bool is_paused_at(const struct retiring *r, const struct inventory *at, struct str topic)
-{
-    return str_is(inventory_paused_for(inventory_topic(at, topic)), r->name);
-}
-
 static bool is_paused(const struct retiring *r, const struct inventories *all, struct str topic)
 {
     for (uint32_t i = 0; i < all->count; i++)
-        if (is_paused_at(r, &all->of[i], topic))
+        if (inventory_is_paused_for(&all->of[i], topic, r->name))
             return true;
     return false;
 }
@@ -208,7 +203,8 @@ static void set_pauses(struct retiring *r, bool pauses)
 {
     for (uint32_t i = 0; i < r->ordered_count; i++)
         for (const struct inventory *at = r->all.of; at < r->all.of + r->all.count; at++)
-            if (inventory_topic(at, r->ordered[i]) && is_paused_at(r, at, r->ordered[i]) != pauses)
+            if (inventory_topic(at, r->ordered[i]) &&
+                inventory_is_paused_for(at, r->ordered[i], r->name) != pauses)
                 retire_add_pause(r->plan, at->group->name, r->ordered[i], r->name, pauses);
 }
 

@@ -4,6 +4,7 @@
 #include "admin/messages/inquiry.h"
 #include "admin/messages/jsonl.h"
 #include "common/base/jsonstr.h"
+#include "console/cache/put.h"
 
 #define ROWS_DEFAULT   50
 #define BUDGET_DEFAULT 20000
@@ -176,11 +177,8 @@ static int search(struct page *page, bool scans, struct err *err)
 
 static void put_cursor(struct jw *w, const char *key, const struct buf *cursor)
 {
-    jw_key(w, key);
-    if (cursor)
+    if (put_unless_null(w, key, cursor))
         jw_str(w, buf_str(cursor));
-    else
-        jw_raw(w, STR("null"));
 }
 
 void messages_put_missing(struct jw *w, const struct missing *missing)

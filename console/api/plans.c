@@ -227,14 +227,8 @@ static void offer_new_plan(struct api_request *rq, const struct proposal *shown)
     hold(rq, next);
     if (!next)
         return;
-    struct jw *w = reply_json(rq);
-    rq->status = 409;
-    rq->type = "application/problem+json";
-    jw_object(w);
-    jw_put_cstr(w, "type", "outdated");
-    jw_put_cstr(w, "title", "Conflict");
-    jw_put_i64(w, "status", rq->status);
-    jw_put_cstr(w, "detail", "the cluster has changed since the preview; nothing was done");
+    struct jw *w = reply_begin_problem(rq, 409, "outdated",
+                                       "the cluster has changed since the preview; nothing was done");
     jw_key(w, "plan");
     proposal_write(w, next);
     jw_end_object(w);

@@ -158,10 +158,8 @@ static void write_tallies(struct jw *w, struct sample *s, const char *text_key, 
 static void write_message(struct jw *w, const struct stored *m)
 {
     char offset_id[OFFSET_ID_MAX + 1];
-    stored_offset_id(m, offset_id);
-    struct str id = message_property(m->properties, "UNIQ_KEY");
     jw_object(w);
-    jw_put_str(w, "id", id.len > 0 ? id : str_of(offset_id));
+    jw_put_str(w, "id", stored_id(m, offset_id));
     jw_put_cstr(w, "offsetId", offset_id);
     jw_put_i64(w, "offset", m->queue_offset);
     jw_put_str(w, "tags", message_property(m->properties, "TAGS"));

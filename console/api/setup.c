@@ -114,20 +114,20 @@ void setup_broker(struct api_request *rq)
 {
     struct remoting_out q = request_of(GET_BROKER_CONFIG);
     struct answer answer;
+    struct json_doc *settings;
     struct err err;
-    if (site_ask_address(request_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0) {
+    if (site_ask_address(request_site(rq), rq->carried, &q, STR(""), &answer, &err) != 0 ||
+        site_parse_settings(&answer, &settings, &err) != 0) {
         reply_broker_error(rq, &err, rq->part[0], 0);
         return;
     }
-    char *text = mem_copy(answer_body(&answer).p, answer_body(&answer).len);
-    answer_release(&answer);
     struct jw *w = reply_rows(rq);
-    for (char *left = text, *value; (value = strsep(&left, "\n"));) {
-        const char *name = strsep(&value, "=");
-        if (value)
-            write_setting(w, rq->part[0], str_of(name),
-                          str_of(*value && secret_is_named(name) ? "***" : value), NULL);
+    for (const struct json *s = json_root(settings)->first; s; s = s->next) {
+        char *name = mem_copy(s->key.p, s->key.len);
+        write_setting(w, rq->part[0], s->key, s->text.len > 0 && secret_is_named(name) ? STR("***") : s->text,
+                      NULL);
+        free(name);
     }
     fanout_end_rows(w, &(struct fanout){0});
-    free(text);
+    json_free(settings);
 }

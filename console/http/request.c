@@ -94,7 +94,7 @@ struct jw *reply_rows(struct api_request *rq)
     return w;
 }
 
-static struct jw *begin_problem(struct api_request *rq, int status, const char *type, const char *detail)
+struct jw *reply_begin_problem(struct api_request *rq, int status, const char *type, const char *detail)
 {
     struct jw *w = reply_json(rq);
     rq->status = status;
@@ -114,13 +114,13 @@ void reply_problem(struct api_request *rq, int status, const char *type, const c
     va_start(args, fmt);
     vsnprintf(detail, sizeof detail, fmt, args);
     va_end(args);
-    jw_end_object(begin_problem(rq, status, type, detail));
+    jw_end_object(reply_begin_problem(rq, status, type, detail));
 }
 
 void reply_broker_error(struct api_request *rq, const struct err *err, const char *broker, int code)
 {
     const struct failure *f = failure_of(err->code);
-    struct jw *w = begin_problem(rq, f->status, f->type, err->text);
+    struct jw *w = reply_begin_problem(rq, f->status, f->type, err->text);
     if (broker)
         jw_put_cstr(w, "broker", broker);
     if (code != 0)

@@ -100,6 +100,8 @@ struct bld *reply_bytes(struct api_request *rq, const char *type, const char *fi
  * `detail`, in English. */
 void reply_problem(struct api_request *rq, int status, const char *type, const char *fmt, ...)
     PRINTF_LIKE(4, 5);
+/* The caller adds members of its own, and ends the object. */
+struct jw *reply_begin_problem(struct api_request *rq, int status, const char *type, const char *detail);
 /* The problem that fits err->code: 400 invalid, 403 forbidden, 404 notFound (ERR_NO_ROUTE too), 409 exists, 413
  * tooLarge, 501 unsupported, 503 busy, 504 timeout, else 502 brokerFailed. */
 void reply_error(struct api_request *rq, const struct err *err);

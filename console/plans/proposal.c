@@ -9,6 +9,7 @@
 #include "common/base/mem.h"
 #include "common/base/rng.h"
 #include "common/json/json_put.h"
+#include "console/cache/put.h"
 
 /* ---- how dangerous ---- */
 
@@ -139,14 +140,6 @@ const char *proposal_result(const struct proposal *p)
     return has_changed ? "done" : "unchanged";
 }
 
-static void put_if_any(struct jw *w, const char *key, const char *text)
-{
-    if (text[0])
-        jw_put_cstr(w, key, text);
-    else
-        value_put(w, key, NULL);
-}
-
 static void put_summary(struct jw *w, const struct proposal *p)
 {
     struct plan_sums sums = plan_sums(p->plan);
@@ -157,14 +150,14 @@ static void put_summary(struct jw *w, const struct proposal *p)
     jw_put_cstr(w, "object", p->object);
     jw_put_i64(w, "objects", p->objects);
     jw_put_cstr(w, "result", proposal_result(p));
-    put_if_any(w, "error", p->failure.code != 0 ? p->failure.text : "");
+    put_text(w, "error", p->failure.code != 0 ? p->failure.text : "");
     risk_put(w, p->wish.action, p->risk);
-    put_if_any(w, "confirm", p->confirm);
+    put_text(w, "confirm", p->confirm);
     jw_put_i64(w, "skipped", sums.skipped);
     jw_put_i64(w, "repeated", sums.repeated);
     jw_put_i64(w, "messages", sums.messages);
     jw_put_bool(w, "undoable", undo_is_possible(p->plan));
-    put_if_any(w, "undoes", p->wish.undoes);
+    put_text(w, "undoes", p->wish.undoes);
     jw_put_array(w, "warnings");
     for (uint32_t i = 0; i < p->plan->warning_count; i++)
         jw_cstr(w, p->plan->warnings[i]);

@@ -3,8 +3,8 @@
 
 #include <string.h>
 
-#include "common/base/escape.h"
 #include "common/rpc/namesrv_alarm.h"
+#include "tools/mqadmin/cli/report.h"
 
 #define PING_TIMEOUT_MS 4000u
 #define TURN_MS         50u
@@ -107,7 +107,7 @@ int first_ping(struct admin *a, struct err *err)
         return 0;
     take_news(a);
     if (namesrv_list_trouble(a->namesrv_list, &roll.why) != 0 && a->namesrv.count > 0)
-        escape_fprintf(stderr, "mqadmin: %s\n", roll.why.text);
+        report_notice("%s", roll.why.text);
     if (!needs_nameserver(a))
         return 0;
     ping_all(asker_loop(a->site.asker), &a->namesrv, &roll);
@@ -119,7 +119,7 @@ int first_ping(struct admin *a, struct err *err)
         (void)ask_round_ended(ERR_CLOSED, a->namesrv.count, &roll.why);
     if (roll.brokers == 0)
         return err_set(err, ERR_IO, NAMESRV_ALARM ": no nameserver answers; %s", roll.why.text);
-    escape_fprintf(stderr, "mqadmin: " NAMESRV_ALARM ": only brokers answer; %s\n", roll.why.text);
+    report_notice(NAMESRV_ALARM ": only brokers answer; %s", roll.why.text);
     ask_first(&a->namesrv, roll.broker_index);
     return 0;
 }

@@ -11,6 +11,7 @@
 #include "tools/mqadmin/candidates.h"
 #include "tools/mqadmin/cli/cluster_guard.h"
 #include "tools/mqadmin/cli/connection.h"
+#include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/first_ping.h"
 #include "tools/mqadmin/help.h"
 #include "tools/mqadmin/lookup.h"
@@ -88,7 +89,7 @@ static int run_once(struct admin *a)
         rc = whole_run(a, &err);
     fflush(stdout);
     if (rc != 0)
-        escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err.text);
+        report_notice("%s: %s", a->verb->name, err.text);
     return rc;
 }
 
@@ -97,7 +98,7 @@ static int run(struct admin *a)
 {
     struct err err;
     if (connection_open(a, &err) != 0) {
-        escape_fprintf(stderr, "mqadmin: %s\n", err.text);
+        report_notice("%s", err.text);
         return err.code;
     }
     int rc = run_once(a);
@@ -120,13 +121,13 @@ static int no_such_verb(char **words)
 {
     const char *why = refused_why(words[0]), *noun = lookup_noun(words[0]);
     if (why) {
-        escape_fprintf(stderr, "mqadmin: %s: %s\n", words[0], why);
+        report_notice("%s: %s", words[0], why);
         return EXIT_FAILURE;
     }
     const struct admin_verb *guess = lookup_guess(subjects, words);
     bool has_action = noun && words[1] && words[1][0] != '-';
     if (noun && !has_action) {
-        fprintf(stderr, "mqadmin: %s needs an action:\n", noun);
+        report_notice("%s needs an action:", noun);
         help_starting(subjects, noun, stderr);
         return EXIT_USAGE;
     }
@@ -191,7 +192,7 @@ int main(int argc, char **argv)
     struct err err;
     log_set_level(LOG_LEVEL_ERROR);
     if (admin_read_options(&a, words, &err) != 0 || (!a.help && connection_choose(&a, &err) != 0)) {
-        escape_fprintf(stderr, "mqadmin: %s\n", err.text);
+        report_notice("%s", err.text);
         return EXIT_USAGE;
     }
     if (a.help) {

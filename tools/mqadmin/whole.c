@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "admin/absent.h"
-#include "common/base/escape.h"
 #include "tools/mqadmin/cli/dry_run.h"
 #include "tools/mqadmin/cli/following.h"
+#include "tools/mqadmin/cli/report.h"
 
 /* `unconfirmed` gets the name of a running group that shares no changes because it may be a drill. */
 static bool reaches_absent(struct admin *a, const char *cluster, const char *topic, char *unconfirmed)
@@ -49,11 +49,10 @@ int whole_run(struct admin *a, struct err *err)
         return rc;
     fflush(stdout);
     if (rc != 0)
-        escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
+        report_notice("%s: %s", a->verb->name, err->text);
     if (unconfirmed[0])
-        escape_fprintf(stderr,
-                       "mqadmin: %s may be part of a drill, so its changes stay its own. When the "
-                       "other groups are back, equalizeGroups --from %s spreads them.\n",
-                       unconfirmed, unconfirmed);
+        report_notice("%s may be part of a drill, so its changes stay its own. When the "
+                      "other groups are back, equalizeGroups --from %s spreads them.",
+                      unconfirmed, unconfirmed);
     return err_set(err, ERR_IO, "incomplete, %s; " GROUP_DOWN_CURE, which.text);
 }

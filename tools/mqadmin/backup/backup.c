@@ -264,7 +264,7 @@ static int verify_backup(struct admin *a, struct err *err)
 {
     int rc = strstr(admin_value(a, 'i'), "://") ? verify_archive(a, err) : verify_files(a, err);
     if (rc == ERR_DAMAGED) {
-        escape_fprintf(stderr, "mqadmin: verifyBackup: %s\n", err->text);
+        report_notice("verifyBackup: %s", err->text);
         report_labelled(a, NULL, "error", err->text);
         a->exit_status = EXIT_DAMAGED;
     } else if (rc != 0) {

@@ -13,7 +13,6 @@
 #include "admin/absent.h"
 #include "common/base/clock.h"
 #include "common/base/crc.h"
-#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/files/folders.h"
 #include "common/files/whole_file.h"
@@ -129,8 +128,7 @@ static int save_table(struct cluster_backup *b, struct err *err)
     remoting_put_bool(&q, "all", true);
     int rc = site_ask_namesrv(b->a->site, &q, &table, err);
     if (rc == ERR_NOT_FOUND || rc == ERR_UNSUPPORTED) {
-        escape_fprintf(stderr,
-                       "mqadmin: backup: the nameserver cannot send its table; copy its kvConfigPath\n");
+        report_notice("backup: the nameserver cannot send its table; copy its kvConfigPath");
         return 0;
     }
     if (rc != 0)
@@ -214,7 +212,7 @@ static int save_all(struct cluster_backup *b, uint32_t wait_ms, struct err *err)
         rc = file_failed(b->dir, "rename", err);
     struct err why;
     if (rc != 0 && dir_remove(b->partial, &why) != 0)
-        escape_fprintf(stderr, "mqadmin: backup: %s\n", why.text);
+        report_notice("backup: %s", why.text);
     return rc != 0 ? rc : whole_file_sync_name(b->dir, err);
 }
 

@@ -4,6 +4,7 @@
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/runtime/progress.h"
+#include "tools/mqadmin/cli/report.h"
 
 #define POLL_MIN_MS       2u
 #define POLL_MAX_MS       200u
@@ -221,7 +222,7 @@ static int take_limits(struct transfer *t, const struct json *status)
 }
 
 /* The backup is complete whatever the broker says to this. */
-static void report_done(struct admin *a, const char *address)
+static void tell_done(struct admin *a, const char *address)
 {
     struct answer r;
     struct err err;
@@ -229,9 +230,7 @@ static void report_done(struct admin *a, const char *address)
     if (call(a, address, &q, &r, &err) == 0)
         answer_release(&r);
     else
-        escape_fprintf(stderr,
-                       "mqadmin: backup: the backup is complete, but the broker has not noted it: %s\n",
-                       err.text);
+        report_notice("backup: the backup is complete, but the broker has not noted it: %s", err.text);
 }
 
 static int pull(struct admin *a, const char *address, struct remoting_out *begin, uint32_t wait_ms,
@@ -258,7 +257,7 @@ static int pull(struct admin *a, const char *address, struct remoting_out *begin
     rc = rc != 0 ? rc : snapshot_writer_finish(w, err);
     answer_release(&manifest);
     if (rc == 0)
-        report_done(a, address);
+        tell_done(a, address);
     return rc;
 }
 

@@ -34,9 +34,9 @@ static int check_origin(struct checking *c, struct vault *vault, const char *gro
     struct verification v;
     int rc = verify_origin(vault, group, row->origin, row->branch, &v, c->err);
     for (uint32_t i = 0; i < v.fault_count; i++)
-        escape_fprintf(stderr, "mqadmin: verifyBackup: %s\n", v.faults[i].text);
+        report_notice("verifyBackup: %s", v.faults[i].text);
     if (rc == ERR_DAMAGED) {
-        escape_fprintf(stderr, "mqadmin: verifyBackup: %s\n", c->err->text);
+        report_notice("verifyBackup: %s", c->err->text);
         v.fault_count++;
         rc = 0;
     }
@@ -63,10 +63,9 @@ static int check_group(void *arg, const char *folder, uint64_t size)
     for (uint32_t i = 0; rc == 0 && i < origins.count; i++) {
         const struct origin_row *row = rows_at(&origins, i);
         if (row->is_abandoned)
-            escape_fprintf(stderr,
-                           "mqadmin: verifyBackup: origin %016" PRIx64
-                           " of %s is not checked: it has no snapshot, and a newer backup exists\n",
-                           row->origin, group);
+            report_notice("verifyBackup: origin %016" PRIx64
+                          " of %s is not checked: it has no snapshot, and a newer backup exists",
+                          row->origin, group);
         else if (!row->is_adopted)
             rc = check_origin(c, vault, group, row);
     }

@@ -39,9 +39,7 @@ int admin_targets(struct admin *a, struct route **out, struct err *err)
     if (admin_has(a, 'c'))
         return admin_cluster_named(a, admin_value(a, 'c'), out, err);
     struct route *one = *out = mem_new(1, sizeof *one + sizeof one->brokers[0]);
-    struct route_replica *replica = one->brokers[0].replicas;
-    one->broker_count = one->brokers[0].replica_count = 1;
-    snprintf(replica->address, sizeof replica->address, "%s", admin_value(a, 'b'));
+    one->brokers[one->broker_count++] = site_group_at(admin_value(a, 'b'));
     return 0;
 }
 

@@ -30,8 +30,7 @@ static int check_group(struct guard *g, const struct route_broker *group, const 
 
 static int check_address(struct guard *g, const char *address, struct err *err)
 {
-    struct route_broker group = {.replica_count = 1};
-    snprintf(group.replicas[0].address, sizeof group.replicas[0].address, "%s", address);
+    struct route_broker group = site_group_at(address);
     return check_group(g, &group, address, err);
 }
 

@@ -5,10 +5,10 @@
 
 #include "admin/absent.h"
 #include "client/base/login.h"
-#include "common/base/escape.h"
 #include "common/rpc/namesrv_alarm.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/profile.h"
+#include "tools/mqadmin/cli/report.h"
 
 #define DEVELOPMENT_ADDRESS "127.0.0.1:9876"
 
@@ -146,8 +146,7 @@ static void fill_if_same_cluster(const struct profile *p, struct admin *a)
     if (!other && filled.tls_file != p->tls_file)
         other = find_unlisted_broker(&filled);
     if (other)
-        escape_fprintf(stderr, "mqadmin: profile %s is not used for %s; --profile would use it\n", p->name,
-                       other);
+        report_notice("profile %s is not used for %s; --profile would use it", p->name, other);
     else
         *a = filled;
 }
@@ -204,7 +203,7 @@ static void use_tools_file(struct admin *a)
     if (rc == 0)
         a->key_file = path;
     else if (rc != ERR_NOT_FOUND)
-        escape_fprintf(stderr, "mqadmin: requests are not signed: %s\n", why.text);
+        report_notice("requests are not signed: %s", why.text);
 }
 
 /* ---- no address at all ---- */

@@ -3,14 +3,13 @@
 
 #include <stdlib.h>
 
-#include "common/base/escape.h"
 #include "tools/mqadmin/cli/report.h"
 
 /* `why` takes the place of an earlier failure, which is printed so as not to be lost. */
 static int add_failure(const struct admin *a, int earlier, const struct err *why, struct err *err)
 {
     if (earlier != 0)
-        escape_fprintf(stderr, "mqadmin: %s: %s\n", a->verb->name, err->text);
+        report_notice("%s: %s", a->verb->name, err->text);
     *err = *why;
     return why->code;
 }

@@ -1,20 +1,19 @@
 /* following.c - prints which absent members will follow a change, and what they will not do. */
 #include "tools/mqadmin/cli/following.h"
+#include "tools/mqadmin/cli/report.h"
 
 #include <stdlib.h>
 
-#include "common/base/escape.h"
-
 void following_print(const struct admin *a, const char *member)
 {
-    escape_fprintf(stderr, "mqadmin: broker group %s is down, and %s follow when it returns\n", member,
-                   a->dry_run ? "would" : "will");
+    report_notice("broker group %s is down, and %s follow when it returns", member,
+                  a->dry_run ? "would" : "will");
 }
 
 void following_print_missed(struct admin *a, const char *member)
 {
-    escape_fprintf(stderr, "mqadmin: %s: incomplete, a whole broker group is down: %s; " GROUP_DOWN_CURE "\n",
-                   a->verb->name, member);
+    report_notice("%s: incomplete, a whole broker group is down: %s; " GROUP_DOWN_CURE "", a->verb->name,
+                  member);
     a->exit_status = EXIT_FAILURE;
 }
 
@@ -40,9 +39,8 @@ static void print_member(struct admin *a, const struct runner *r, const char *me
 
 static void print_kept(struct admin *a, const char *what)
 {
-    escape_fprintf(stderr,
-                   "mqadmin: %s: a broker group that is down keeps its %s: repeat this when it is back\n",
-                   a->verb->name, what);
+    report_notice("%s: a broker group that is down keeps its %s: repeat this when it is back", a->verb->name,
+                  what);
     a->exit_status = EXIT_FAILURE;
 }
 

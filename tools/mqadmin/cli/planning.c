@@ -6,11 +6,11 @@
 
 #include "common/auth/credentials.h"
 #include "common/base/cut.h"
-#include "common/base/escape.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/following.h"
+#include "tools/mqadmin/cli/report.h"
 
 /* As the console says them. */
 static const struct {
@@ -68,7 +68,7 @@ void planning_print_warning(const char *code)
 {
     for (size_t i = 0; i < sizeof warnings / sizeof warnings[0]; i++)
         if (strcmp(code, warnings[i].code) == 0)
-            escape_fprintf(stderr, "mqadmin: %s\n", warnings[i].text);
+            report_notice("%s", warnings[i].text);
 }
 
 void planning_warn(const struct plan *p)
@@ -129,7 +129,7 @@ static void print_done(struct runner *runner, const struct plan *p)
 
 static void print_failure(struct runner *runner, const struct err *why)
 {
-    escape_fprintf(stderr, "mqadmin: %s: %s\n", ((struct planning *)runner)->admin->verb->name, why->text);
+    report_notice("%s: %s", ((struct planning *)runner)->admin->verb->name, why->text);
 }
 
 /* ---- running ---- */

@@ -241,6 +241,13 @@ bool admin_has(const struct admin *a, char letter)
     return admin_value(a, letter);
 }
 
+bool admin_has_any(const struct admin *a, const char *letters)
+{
+    while (*letters && !admin_has(a, *letters))
+        letters++;
+    return *letters;
+}
+
 static const struct admin_option *own_option(const struct admin *a, char letter)
 {
     const struct admin_option *o = a->verb->options;

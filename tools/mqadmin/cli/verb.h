@@ -120,6 +120,7 @@ int admin_read_options(struct admin *a, char **words, struct err *err) MUSTCHECK
 /* Value of an option or NULL. */
 const char *admin_value(const struct admin *a, char letter);
 bool admin_has(const struct admin *a, char letter);
+bool admin_has_any(const struct admin *a, const char *letters);
 /* -c is a count for some verbs, and -b a time. NULL: the option is not given, or its long name begins otherwise. */
 const char *admin_value_named(const struct admin *a, char letter, const char *name);
 /* Gives one of the verb's options a value, which is lent. */

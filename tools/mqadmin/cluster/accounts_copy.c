@@ -3,13 +3,6 @@
 
 #define SUBJECT_SIZE 512u
 
-static struct route_broker broker_of(const struct admin *a, char letter)
-{
-    struct route_broker b = {.replica_count = 1};
-    snprintf(b.replicas[0].address, sizeof b.replicas[0].address, "%s", admin_value(a, letter));
-    return b;
-}
-
 static int put_copy(struct admin *a, struct remoting_out *q, const struct json *item, const char *what,
                     struct err *err)
 {
@@ -28,7 +21,7 @@ static int put_copy(struct admin *a, struct remoting_out *q, const struct json *
 
 static int copy_rules(struct admin *a, struct str subject, struct err *err)
 {
-    struct route_broker from = broker_of(a, 'f');
+    struct route_broker from = site_group_at(admin_value(a, 'f'));
     struct json_doc *doc;
     struct remoting_out q = accounts_request(AUTH_GET_ACL, "subject", subject);
     int rc = accounts_load(a, &from, &q, &doc, err);
@@ -42,7 +35,7 @@ static int copy_rules(struct admin *a, struct str subject, struct err *err)
 /* Its roles go first: a user cannot have one that does not exist. */
 static int copy_user(struct admin *a, struct str name, struct err *err)
 {
-    struct route_broker from = broker_of(a, 'f'), to = broker_of(a, 't');
+    struct route_broker from = site_group_at(admin_value(a, 'f')), to = site_group_at(admin_value(a, 't'));
     struct json_doc *user, *there = NULL;
     int rc = accounts_load_user(a, &from, name, true, &user, err);
     for (const struct json *role = rc == 0 ? site_first(user, "roles") : NULL; role && rc == 0;
@@ -71,7 +64,7 @@ static int copy_each(struct admin *a, char letter, int32_t list_code, const char
             rc = copy(a, name, err);
         return rc;
     }
-    struct route_broker from = broker_of(a, 'f');
+    struct route_broker from = site_group_at(admin_value(a, 'f'));
     struct json_doc *doc;
     struct remoting_out q = accounts_request(list_code, NULL, STR(""));
     rc = accounts_load(a, &from, &q, &doc, err);

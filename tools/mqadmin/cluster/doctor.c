@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "admin/support/bundle.h"
-#include "common/base/escape.h"
 #include "tools/mqadmin/cli/report.h"
 
 #define EXIT_WARNING  3
@@ -96,7 +95,7 @@ static const struct admin_verb doctor_verb = {
 
 static void print_gap(const char *server, const char *cause)
 {
-    escape_fprintf(stderr, "mqadmin: the bundle lacks the log of %s: %s\n", server, cause);
+    report_notice("the bundle lacks the log of %s: %s", server, cause);
 }
 
 /* An earlier bundle may be the only record of an incident, so no file is replaced. */

@@ -4,7 +4,6 @@
 
 #include "admin/status.h"
 #include "common/base/clock.h"
-#include "common/base/escape.h"
 #include "common/protocol/quorum.h"
 #include "tools/mqadmin/cli/report.h"
 
@@ -117,7 +116,7 @@ static int ask_until(struct admin *a, const struct question *q, const struct add
         if (is_final || now_ms >= end_ms)
             return rc;
         if (now_ms >= progress_ms) {
-            escape_fprintf(stderr, "mqadmin: %s: waiting: %s\n", a->verb->name, rc == 0 ? v->why : err->text);
+            report_notice("%s: waiting: %s", a->verb->name, rc == 0 ? v->why : err->text);
             progress_ms = now_ms + PROGRESS_MS;
         }
         asker_pause(a->site.asker, POLL_MS);
@@ -201,10 +200,9 @@ static int drain(struct admin *a, const struct addresses *broker, uint64_t end_m
     if (rc != 0 || !v->yes)
         return rc;
     if (v->clients > 0)
-        escape_fprintf(stderr,
-                       "mqadmin: drainReplica: clientRouteRefreshMs has passed, and connections are still in "
-                       "use: %lld\n",
-                       (long long)v->clients);
+        report_notice("drainReplica: clientRouteRefreshMs has passed, and connections are still in "
+                      "use: %lld",
+                      (long long)v->clients);
     /* Another replica may have failed meanwhile. */
     return ask_until(a, &stop_question, broker, end_ms, v, err);
 }

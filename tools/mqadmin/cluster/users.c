@@ -94,23 +94,16 @@ static int put_user(struct admin *a, plan_preview *preview, struct err *err)
     return rc != 0 ? rc : err_set(err, ERR_INVALID, "-t or -s is empty");
 }
 
-static bool has_any(const struct admin *a, const char *letters)
-{
-    while (*letters && !admin_has(a, *letters))
-        letters++;
-    return *letters;
-}
-
 int create_user(struct admin *a, struct err *err)
 {
-    if (!has_any(a, "pfg"))
+    if (!admin_has_any(a, "pfg"))
         return err_set(err, ERR_INVALID, "a password is needed: -g makes one up, -f reads one, -p gives one");
     return put_user(a, preview_create_user, err);
 }
 
 int update_user(struct admin *a, struct err *err)
 {
-    if (!has_any(a, "pfgtsr"))
+    if (!admin_has_any(a, "pfgtsr"))
         return err_set(err, ERR_INVALID, "what shall change? Give -p, -f, -g, -t, -s or -r");
     return put_user(a, preview_change_user, err);
 }

@@ -6,8 +6,8 @@
 #include "admin/plans/groups.h"
 #include "admin/plans/named.h"
 #include "admin/plans/topics.h"
-#include "common/base/escape.h"
 #include "tools/mqadmin/cli/effects.h"
+#include "tools/mqadmin/cli/report.h"
 
 static const struct column step_columns[] = {{"#Kind", "kind", -6},
                                              {"#Name", "name", -24},
@@ -54,7 +54,7 @@ int objects_change(struct admin *a, plan_preview *preview, object_arguments *put
     bld_drop(&args.text);
     if (rc != ERR_EXISTS || !admin_has(a, 'i'))
         return rc;
-    escape_fprintf(stderr, "mqadmin: %s\n", err->text);
+    report_notice("%s", err->text);
     if (a->json)
         report_table(a, "steps", step_columns);
     return 0;
@@ -106,8 +106,7 @@ int objects_add_settings(const struct admin *a, enum model_kind kind, char **set
 
 int objects_require_change(const struct admin *a, const char *letters, struct err *err)
 {
-    for (; *letters; letters++)
-        if (admin_has(a, *letters))
-            return 0;
+    if (admin_has_any(a, letters))
+        return 0;
     return err_set(err, ERR_INVALID, "no setting is named; mqadmin %s -h lists them", a->verb->name);
 }

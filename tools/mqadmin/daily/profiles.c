@@ -5,7 +5,6 @@
 #include <unistd.h>
 
 #include "client/base/login.h"
-#include "common/base/escape.h"
 #include "tools/mqadmin/cli/profile.h"
 #include "tools/mqadmin/cli/report.h"
 
@@ -29,7 +28,7 @@ static int list_profiles(struct admin *a, struct err *err)
     for (uint32_t i = 0; i < names.count; i++) {
         struct profile p;
         if (profile_read(names.at[i], &p, err) != 0) {
-            escape_fprintf(stderr, "mqadmin: %s\n", err->text);
+            report_notice("%s", err->text);
             a->exit_status = EXIT_FAILURE;
         }
         report_text(a, p.name);
@@ -131,7 +130,7 @@ static int use_profile(struct admin *a, struct err *err)
     static const char *const stronger[] = {PROFILE_VARIABLE, "NAMESRV_ADDR"};
     for (size_t i = 0; i < sizeof stronger / sizeof stronger[0]; i++)
         if (getenv(stronger[i]))
-            escape_fprintf(stderr, "mqadmin: %s is set, and overrides the default\n", stronger[i]);
+            report_notice("%s is set, and overrides the default", stronger[i]);
     return 0;
 }
 

@@ -13,6 +13,7 @@
 #include "tools/mqadmin/cli/files.h"
 #include "tools/mqadmin/cli/following.h"
 #include "tools/mqadmin/cli/planning.h"
+#include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/definitions/carry_out.h"
 #include "tools/mqadmin/definitions/differences.h"
 #include "tools/mqadmin/definitions/passwords.h"
@@ -69,11 +70,10 @@ static void print_notices(const struct comparison *c, uint32_t hidden_passwords)
             stderr,
             "mqadmin: passwords are not compared without a Super user's key; apply sets them anyway\n");
     if (!c->prunes && c->unlisted > 0)
-        escape_fprintf(stderr, "mqadmin: the file lacks %u of the cluster's definitions: see diff --prune\n",
-                       c->unlisted);
+        report_notice("the file lacks %u of the cluster's definitions: see diff --prune", c->unlisted);
     for (uint32_t i = 0; c->prunes && i < c->spared.count; i++)
-        escape_fprintf(stderr, "mqadmin: %s is not in the file, but stays because %s\n", c->spared.at[i],
-                       str_starts(str_of(c->spared.at[i]), "Role:") ? "a user has it" : "it is a Super user");
+        report_notice("%s is not in the file, but stays because %s", c->spared.at[i],
+                      str_starts(str_of(c->spared.at[i]), "Role:") ? "a user has it" : "it is a Super user");
 }
 
 static int compare_and(struct admin *a, comparison_fn *then, struct err *err)
@@ -117,7 +117,7 @@ static int show_changes(struct admin *a, struct comparison *c, struct runner *r,
         planning_warn(c->plan);
     }
     if (rc != 0 || runner_refuse(r, r->refuses, err) != 0)
-        escape_fprintf(stderr, "mqadmin: apply would refuse this: %s\n", err->text);
+        report_notice("apply would refuse this: %s", err->text);
     return 0;
 }
 
@@ -192,7 +192,7 @@ static int load_all(struct admin *a, struct plan *p, enum section *end, struct e
     rc = present_load(p, accounts, err);
     if (rc == 0 || (rc != ERR_UNSUPPORTED && !asker_was_denied(a->site.asker)))
         return rc;
-    escape_fprintf(stderr, "mqadmin: roles and users are left out: %s\n", err->text);
+    report_notice("roles and users are left out: %s", err->text);
     *end = SECTION_ROLES;
     return 0;
 }

@@ -4,7 +4,6 @@
 #include "admin/messages/jsonl.h"
 #include "admin/messages/overwrite_guard.h"
 #include "admin/messages/resend.h"
-#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/files/stream.h"
 #include "tools/mqadmin/cli/library.h"
@@ -170,7 +169,7 @@ static int resend_letter(void *arg, const struct scan_queue *q, const struct sto
         return 0;
     int rc = resend(r, q->broker->name, m, id, err);
     if (r->all && (rc == ERR_INVALID || rc == ERR_DAMAGED)) { /* or no `all` would ever come behind it */
-        escape_fprintf(stderr, "mqadmin: passed over: %s\n", err->text);
+        report_notice("passed over: %s", err->text);
         r->passed_over++;
         return 0;
     }

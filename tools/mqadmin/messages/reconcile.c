@@ -172,7 +172,7 @@ static void report_verdict(struct admin *a, const struct books *b)
     if (v.count > 0)
         report_note(a, "\n");
     if (v.unlisted > 0)
-        fprintf(stderr, "mqadmin: %" PRId64 " more findings are not listed\n", v.unlisted);
+        report_notice("%" PRId64 " more findings are not listed", v.unlisted);
     report_field(a, "First minute: ", "firstMinute");
     report_minute(a, b->first_minute);
     report_field(a, "Last minute:  ", "lastMinute");

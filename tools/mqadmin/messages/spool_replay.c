@@ -16,7 +16,6 @@
 #include "client/spool/store/note.h"
 #include "client/spool/store/store.h"
 #include "common/base/clock.h"
-#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
@@ -152,7 +151,7 @@ static int take_back(const char *dir, const struct spool_census *census, struct 
 static void on_trouble(void *arg, const lmq_error *error)
 {
     (void)arg;
-    escape_fprintf(stderr, "mqadmin: %s\n", error->text);
+    report_notice("%s", error->text);
 }
 
 static int start_client(struct admin *a, bool reconciled, lmq_client **out, struct err *err)

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 
 #include "admin/messages/inquiry.h"
-#include "common/base/escape.h"
 #include "common/protocol/codes.h"
 #include "tools/mqadmin/cli/report.h"
 
@@ -57,8 +56,8 @@ static int query_trace(struct admin *a, struct err *err)
         report_records(a, &t, true);
     }
     if (s.more || t.unread > 0)
-        escape_fprintf(stderr, "mqadmin: %s\n",
-                       s.more ? "there are more trace messages: raise -c" : "some records cannot be read");
+        report_notice("%s",
+                      s.more ? "there are more trace messages: raise -c" : "some records cannot be read");
     traces_release(&t);
     search_release(&s);
     return rc;

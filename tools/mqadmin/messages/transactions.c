@@ -141,7 +141,7 @@ static void print_row(struct listing *l, const struct route_broker *b, const str
     int64_t now_ms = (int64_t)clock_wall_ms(), next_ms = json_get_i64(row, "nextCheckTimestamp", 0);
     /* Its place is known in any case; the rest only when the message can be read. */
     if (load_half(l->a, b, (uint64_t)json_get_i64(row, "commitLogOffset", 0), &h, &err) != 0)
-        escape_fprintf(stderr, "mqadmin: %s\n", err.text);
+        report_notice("%s", err.text);
     struct admin *a = l->a;
     report_text(a, b->name);
     report_str(a, json_get_str(row, "producerGroup"));

@@ -18,8 +18,7 @@
 static void report_count(struct admin *a, int64_t messages, const char *things, const char *done)
 {
     report_note(a, "%" PRId64 " %s %s\n", messages, things, done);
-    report_field(a, NULL, done);
-    report_i64(a, messages);
+    report_counted(a, NULL, done, messages);
 }
 
 /* ---- keys in lines of text ---- */

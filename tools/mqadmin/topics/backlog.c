@@ -71,9 +71,7 @@ static bool find_oldest(struct admin *a, const struct summary *s, const struct r
     struct stored m;
     if (stored_next(&left, &m, &err) != 0)
         return true;
-    stored_offset_id(&m, out->offset_id);
-    struct str id = message_property(m.properties, PROP_UNIQ_KEY);
-    out->id = id.len > 0 ? id : str_of(out->offset_id);
+    out->id = stored_id(&m, out->offset_id);
     out->keys = message_property(m.properties, "KEYS");
     return true;
 }

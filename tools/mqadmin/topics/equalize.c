@@ -2,10 +2,10 @@
 #include "admin/plans/equalize.h"
 
 #include "admin/catalogue_status.h"
-#include "common/base/escape.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/effects.h"
 #include "tools/mqadmin/cli/planning.h"
+#include "tools/mqadmin/cli/report.h"
 
 #define EXIT_DIFFERS 3
 
@@ -71,13 +71,11 @@ static void warn_of_omissions(const struct equalization *e)
     const struct route *all = e->plan->cluster;
     int64_t hidden = json_get_i64(json_root(e->differences), "hidden", 0);
     if (hidden > 0)
-        escape_fprintf(stderr, "mqadmin: differences that this user may not list are left out: %" PRId64 "\n",
-                       hidden);
+        report_notice("differences that this user may not list are left out: %" PRId64 "", hidden);
     for (const struct route_broker *b = all->brokers; b < all->brokers + all->broker_count; b++)
         if (b != e->source && strcmp(b->cluster, e->source->cluster) == 0 &&
             !catalogue_status_has_member(e->status, b->name))
-            escape_fprintf(stderr, "mqadmin: %s is not a member, and is left out; doctor says why\n",
-                           b->name);
+            report_notice("%s is not a member, and is left out; doctor says why", b->name);
 }
 
 /* A member may keep a value, such as its last Super user, so the groups are compared again. */

@@ -33,10 +33,8 @@ static void report_queues(struct admin *a, const struct plan *p)
         report_text(a, planning_result(s));
     }
     struct plan_sums sums = plan_sums(p);
-    report_field(a, "\nMessages skipped: ", "skipped");
-    report_i64(a, sums.skipped);
-    report_field(a, "Messages repeated: ", "repeated");
-    report_i64(a, sums.repeated);
+    report_counted(a, "\nMessages skipped: ", "skipped", sums.skipped);
+    report_counted(a, "Messages repeated: ", "repeated", sums.repeated);
     report_field(a, sums.uncounted > 0 ? "Queues without a committed offset, not counted: " : NULL,
                  "uncounted");
     report_i64(a, sums.uncounted);

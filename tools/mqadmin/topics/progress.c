@@ -107,12 +107,9 @@ static void report_group(struct admin *a, const struct lags *l, bool clients)
     report_double(a, l->tps);
     report_field(a, "Consume Diff Total: ", "diffTotal");
     report_if(a, a->json || l->lag > 0 || !never_committed, l->lag); /* see report_lag_sum */
-    report_field(a, "Consume Inflight Total: ", "inflightTotal");
-    report_i64(a, l->in_flight);
-    report_field(a, l->pop ? "POP Retried Total: " : NULL, "retriedTotal");
-    report_i64(a, l->retried);
-    report_field(a, l->pop ? "POP Max Attempt: " : NULL, "maxAttempt");
-    report_i64(a, l->max_attempt);
+    report_counted(a, "Consume Inflight Total: ", "inflightTotal", l->in_flight);
+    report_counted(a, l->pop ? "POP Retried Total: " : NULL, "retriedTotal", l->retried);
+    report_counted(a, l->pop ? "POP Max Attempt: " : NULL, "maxAttempt", l->max_attempt);
 }
 
 /* Asked about one topic, brokers list its queues for any name of a group, also a mistyped one. */
@@ -342,8 +339,7 @@ static int broker_consume_stats(struct admin *a, struct err *err)
     for (const struct json *map = site_first(doc, "consumeStatsList"); map; map = map->next)
         for (const struct json *group = map->first; group; group = group->next)
             report_queues_of(a, group, lag_min);
-    report_field(a, "\nDiff Total: ", "diffTotal");
-    report_i64(a, json_get_i64(json_root(doc), "totalDiff", 0));
+    report_counted(a, "\nDiff Total: ", "diffTotal", json_get_i64(json_root(doc), "totalDiff", 0));
     json_free(doc);
     return 0;
 }

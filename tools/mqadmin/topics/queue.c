@@ -75,10 +75,8 @@ static void report_index(struct admin *a, const struct json_doc *doc, int64_t of
         report_note(a, RULE);
     }
     report_note(a, "Queue data: \nmax: %" PRId64 ", min: %" PRId64 "\n" RULE, max, min);
-    report_field(a, NULL, "minQueueIndex");
-    report_i64(a, min);
-    report_field(a, NULL, "maxQueueIndex");
-    report_i64(a, max);
+    report_counted(a, NULL, "minQueueIndex", min);
+    report_counted(a, NULL, "maxQueueIndex", max);
     report_table(a, "queueData", columns);
     for (const struct json *row = site_first(doc, "queueData"); row; row = row->next) {
         report_row(a, row);

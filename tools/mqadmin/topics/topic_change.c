@@ -10,11 +10,11 @@
 #include "admin/queue_order.h"
 #include "admin/resize.h"
 #include "common/base/cut.h"
-#include "common/base/escape.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/files.h"
 #include "tools/mqadmin/cli/planning.h"
+#include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cli/unknown_names.h"
 
 #define GRACE_MAX_S       3600
@@ -213,9 +213,7 @@ static int report_resize(struct admin *a, const struct route_broker *b, void *or
     report_text(a, view.phase);
     report_text(a, view.waits_for);
     if (view.lacks_reader)
-        escape_fprintf(stderr,
-                       "mqadmin: %s waits for messages that no group reads; updateTopic --force hides them\n",
-                       b->name);
+        report_notice("%s waits for messages that no group reads; updateTopic --force hides them", b->name);
     return 0;
 }
 

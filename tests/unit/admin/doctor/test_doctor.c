@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "admin/doctor/doctor.h"
-#include "admin/doctor/doctor_scaling.h"
+#include "admin/doctor/doctor_checks.h"
 #include "common/base/mem.h"
 
 /* In the JSON below, ' stands for ", and of two members with one name the last holds. NOW is 1000000000000. */
