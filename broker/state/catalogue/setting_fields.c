@@ -1,7 +1,7 @@
 /*
  * setting_fields.c - the retention settings that updateBrokerConfig has set, as fields of a member.
  *
- * A group without topics takes those on which all others agree, when it first meets them. They are fields of the
+ * A group without topics takes those that all others have set, when it first meets them. They are fields of the
  * member, and not objects of their own, because earlier releases pass on unknown fields and refuse unknown objects.
  */
 #include <stdio.h>
@@ -36,22 +36,25 @@ void settings_describe(const struct state *s, struct object_view *member)
     }
 }
 
-/* Returns false unless there are other members, and all give the field one value. */
-static bool find_agreed(const struct catalogue *c, const char *field, char agreed[OVERRIDE_TEXT_MAX + 1])
+/* Returns false unless there are other members, and all have set the value. Of several, that which keeps most wins. */
+static bool find_common(const struct catalogue *c, const struct model_row *row,
+                        char best[OVERRIDE_TEXT_MAX + 1])
 {
-    bool agrees = true;
-    agreed[0] = '\0';
-    for (const struct catalogue_member *m = c->members; agrees && m < c->members + c->member_count; m++) {
+    bool all_have_it = true;
+    best[0] = '\0';
+    for (const struct catalogue_member *m = c->members; all_have_it && m < c->members + c->member_count;
+         m++) {
         if (m->is_joining || strcmp(m->name, c->self) == 0)
             continue;
-        char name[OBJECT_NAME_SIZE];
+        char name[OBJECT_NAME_SIZE], field[FIELD_SIZE];
         struct object_view theirs = catalogue_view(c, object_of(KIND_MEMBER, str_of(m->name), name), m->name);
-        struct str value = view_get(&theirs, field);
-        agrees = agreed[0] ? str_is(value, agreed)
-                           : value.len > 0 && str_copy(value, agreed, OVERRIDE_TEXT_MAX + 1);
+        struct str value = view_get(&theirs, field_of(row, field));
+        all_have_it = value.len > 0 && value.len <= OVERRIDE_TEXT_MAX;
+        if (all_have_it && (!best[0] || model_effects(row, value, str_of(best)) & EFFECT_LOSES_MESSAGES))
+            ENSURE(str_copy(value, best, OVERRIDE_TEXT_MAX + 1));
         view_clear(&theirs);
     }
-    return agrees && agreed[0];
+    return all_have_it && best[0];
 }
 
 static bool has_topics(const struct state *s)
@@ -71,9 +74,9 @@ void settings_inherit(struct state *s)
     if (!s->catalogue->is_joining && (!s->identity.is_newcomer || has_topics(s)))
         return;
     for (const struct model_row *row = model_rows(MODEL_RETENTION); row; row = model_next(row)) {
-        char field[FIELD_SIZE], value[OVERRIDE_TEXT_MAX + 1];
+        char value[OVERRIDE_TEXT_MAX + 1];
         if (!is_published(s, row) || state_override(s, str_of(row->name)) ||
-            !find_agreed(&s->catalogue->copy, field_of(row, field), value))
+            !find_common(&s->catalogue->copy, row, value))
             continue;
         LOG_INFO("a setting is inherited from the cluster", "key=%s", row->name);
         overrides_put(s, str_of(row->name), str_of(value));

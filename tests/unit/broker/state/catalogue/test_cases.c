@@ -147,7 +147,7 @@ START_TEST(a_new_group_inherits_the_retention_that_all_have_set)
     for (struct member *g = a; g <= b; g++) {
         put_setting(g, "fileReservedTime", "2160");
         put_setting(g, "archiveReservedTime", "9000");
-        put_setting(g, "readerExpiryMs", g == a ? "1000" : "2000");
+        put_setting(g, "readerExpiryMs", g - groups == _i ? "1000" : "2000");
         put_setting(g, "logLevel", "debug");
         put_setting(g, "cleanFileForciblyEnable", "false");
         put_setting(g, "cleanFileForciblyEnable", "");
@@ -165,7 +165,8 @@ START_TEST(a_new_group_inherits_the_retention_that_all_have_set)
     restart(c);
     ck_assert_str_eq(setting_on(c, "fileReservedTime"), "2160");
     ck_assert_str_eq(setting_on(c, "archiveReservedTime"), "5");
-    static const char *const not_inherited[] = {"readerExpiryMs", "logLevel", "cleanFileForciblyEnable",
+    ck_assert_str_eq(setting_on(c, "readerExpiryMs"), "2000");
+    static const char *const not_inherited[] = {"logLevel", "cleanFileForciblyEnable",
                                                 "retainUnreadMessages"};
     for (size_t i = 0; i < sizeof not_inherited / sizeof *not_inherited; i++)
         ck_assert_str_eq(setting_on(c, not_inherited[i]), "");
