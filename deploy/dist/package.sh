@@ -23,7 +23,7 @@ complete_tree() {
         -e "s|^includedir=/usr|includedir=\${prefix}|; s|^Libs:|& -Wl,-rpath,\${libdir}|" "$lib/pkgconfig/ledgermq.pc"
     "$here/components.py" "$tools" "$lib/ledgermq" "$tree/usr/share/doc/ledgermq/third-party"
     cp "$tree/usr/share/doc/ledgermq/third-party/libraries.tsv" "$out/$name.libraries.tsv"
-    chmod -R u=rwX,go=rX "$tree"
+    chmod -R u=rwX,go=rX,a-s "$tree"
 }
 
 make_archive() {
