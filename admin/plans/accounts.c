@@ -581,6 +581,20 @@ int preview_delete_rule(struct plan *p, struct err *err)
     return rc != 0 ? rc : keep_deletions(p, "rule", err);
 }
 
+/* RocketMQ takes names of resources that our brokers refuse, and their rules must stay deletable. */
+static int name_deletion(struct step *s, const struct json *rule, struct err *err)
+{
+    enum policy_type policy;
+    struct str resource = json_get_str(rule, "resource");
+    int rc = name_step(s, rule, err);
+    if (rc == 0 || !memchr(resource.p, ':', resource.len) ||
+        policy_parse(json_get_str(rule, "policyType"), &policy, err) != 0)
+        return rc;
+    share_names_add(&s->named,
+                    policy == POLICY_CUSTOM ? FIELD_RULE "Custom:" : FIELD_RULE "Default:", resource);
+    return 0;
+}
+
 int preview_direct_rules(struct plan *p, struct err *err)
 {
     ENSURE(p->context.target);
@@ -593,7 +607,7 @@ int preview_direct_rules(struct plan *p, struct err *err)
         if (json_get(rule, "decision"))
             rc = accounts_set_rule(s, rule, err);
         else if (json_get(rule, "resource"))
-            rc = name_step(s, rule, err);
+            rc = name_deletion(s, rule, err);
         else
             share_names_add(&s->named, FIELD_RULE, STR(""));
     }
