@@ -17,7 +17,7 @@ int waiting_list(struct site site, const struct route_broker *group, const char 
         if (rc != 0)
             return rc;
         for (const struct json *m = site_first(page, "messages"); rc == 0 && m; m = m->next)
-            rc = str_is(json_get_str(m, "topic"), topic) ? visit(arg, group->name, m, err) : 0;
+            rc = !topic || str_is(json_get_str(m, "topic"), topic) ? visit(arg, group->name, m, err) : 0;
         due_ms = json_get_i64(json_root(page), "dueMs", -1);
         position = json_get_i64(json_root(page), "position", 0);
         json_free(page);

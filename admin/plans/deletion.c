@@ -4,6 +4,9 @@
 #include <sys/param.h>
 
 #include "admin/lags.h"
+#include "admin/messages/waiting.h"
+#include "common/base/mem.h"
+#include "common/base/table.h"
 #include "common/json/json_put.h"
 #include "common/protocol/reserve_time.h"
 
@@ -118,6 +121,48 @@ int deletion_ask(struct plan *p, const char *broker, struct deletion *list, uint
     return p->context.target && (rc == ERR_INVALID || rc == ERR_UNSUPPORTED) ? 0 : rc;
 }
 
+/* ---- messages that are in no queue yet ---- */
+
+struct deleted_topic {
+    struct deletion *deletion;
+    UT_hash_handle hh;
+};
+
+static int count_waiting(void *topics, const char *group, const struct json *message, struct err *err)
+{
+    (void)group;
+    (void)err;
+    struct str name = json_get_str(message, "topic");
+    struct deleted_topic *found;
+    HASH_FIND(hh, (struct deleted_topic *)topics, name.p, name.len, found);
+    if (!found)
+        return 0;
+    struct deletion *d = found->deletion;
+    d->waiting++;
+    d->messages++;
+    d->unread++;
+    return 0;
+}
+
+void deletion_add_waiting(struct plan *p, const char *broker, struct deletion *list, uint32_t count)
+{
+    struct deleted_topic *rows = mem_new(count, sizeof *rows), *topics = NULL;
+    for (uint32_t i = 0; i < count; i++) {
+        rows[i].deletion = &list[i];
+        if (list[i].cause == DELETION_TOPIC && list[i].unread >= 0)
+            HASH_ADD_KEYPTR(hh, topics, list[i].topic.p, list[i].topic.len, &rows[i]);
+    }
+    struct err err;
+    if (topics &&
+        waiting_list(p->context.site, route_find(p->cluster, broker), NULL, count_waiting, topics, &err) !=
+            0 &&
+        !asker_was_denied(p->context.site.asker))
+        for (const struct deleted_topic *t = topics; t; t = t->hh.next)
+            t->deletion->messages = t->deletion->unread = -1;
+    HASH_CLEAR(hh, topics);
+    free(rows);
+}
+
 /* ---- recording ---- */
 
 static void write_answer(struct jw *w, const struct deletion *d)
@@ -129,6 +174,8 @@ static void write_answer(struct jw *w, const struct deletion *d)
     value_put_count(w, "messages", d->messages);
     value_put_count(w, "kept", d->kept);
     value_put_count(w, "unread", d->unread);
+    if (d->waiting > 0)
+        jw_put_i64(w, "waiting", d->waiting);
     value_put(w, "readers", d->readers ? d->readers : "[]");
     jw_end_object(w);
 }

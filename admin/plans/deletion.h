@@ -24,15 +24,19 @@ struct deletion {
 
     /* deletion_ask sets the rest. -1 is unknown. */
     int64_t messages;
-    int64_t kept;   /* those that the topic's present policy keeps */
-    int64_t unread; /* those that some reader has not read */
-    char *readers;  /* value.h; the caller frees it, also after an error */
+    int64_t kept;    /* those that the topic's present policy keeps */
+    int64_t unread;  /* those that some reader has not read */
+    int64_t waiting; /* those that are delayed, or wait for their transaction; they count as unread */
+    char *readers;   /* value.h; the caller frees it, also after an error */
 };
 
 /* Answers `count` questions about different topics at one broker group. RocketMQ and earlier releases tell only
  * how many messages queues have. For an absent member, all numbers are unknown. */
 int deletion_ask(struct plan *p, const char *broker, struct deletion *list, uint32_t count,
                  struct err *err) MUSTCHECK;
+/* Adds to the answers about whole topics the messages that wait for their time or their transaction. Only a key with Get
+ * on the cluster can see those. */
+void deletion_add_waiting(struct plan *p, const char *broker, struct deletion *list, uint32_t count);
 /* Answers a question from the number of messages in its queues, for want of the broker's own answer. */
 void deletion_assume(struct deletion *d, int64_t stored);
 /* Sets the step's `deletions` and `messages` from these answers. */

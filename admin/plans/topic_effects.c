@@ -250,6 +250,7 @@ static int ask_all(struct plan *p, const char *broker, struct questions *list, u
             if (turn < list[i].count)
                 batch[asked++] = list[i].at[turn];
         rc = deletion_ask(p, broker, batch, asked, err);
+        deletion_add_waiting(p, broker, batch, rc == 0 ? asked : 0);
         for (uint32_t i = 0, k = 0; i < count; i++)
             if (turn < list[i].count)
                 list[i].at[turn] = batch[k++];

@@ -1567,6 +1567,7 @@ components:
               messages: { type: integer, nullable: true }
               kept: { type: integer, nullable: true, description: Those that the present policy keeps. }
               unread: { type: integer, nullable: true, description: Those that some reader has not read. }
+              waiting: { type: integer, description: Those that are delayed or in a transaction. They count as unread. }
               readers:
                 type: array
                 items:

@@ -391,8 +391,12 @@ def pruning_spares_wanted_messages(root):
         commit(cluster, "b", topic, offset)
     file = strict(file.edited("- name: Read\n", ""))
     assert "Read on b: removing 1 message" in file("apply --prune") and not cluster.config("b", "Read")
+    cluster.at("a").put("Other", b"x", properties="TIMER_DELAY_SEC\x013600\x02")
+    said = file.edited("- name: Other\n", "")("diff --prune", DRIFT)
+    assert "Other on a: would remove 1 message; delayed or in a transaction: 1" in said, said
     before = exported()
-    for old, new in (("- name: Unread\n", ""), ("- {name: Kept, attributes: {reserve.time: forever}}\n", ""),
+    for old, new in (("- name: Unread\n", ""), ("- name: Other\n", ""),
+                     ("- {name: Kept, attributes: {reserve.time: forever}}\n", ""),
                      ("LITE", "LITE, lite.topic.expiration: 1h")):
         assert "--discard gives them up" in file.edited(old, new)("apply --prune", 1)
         assert "apply would refuse" in file.edited(old, new)("diff --prune", DRIFT)

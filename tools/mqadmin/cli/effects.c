@@ -87,6 +87,8 @@ static void describe_deletion(struct bld *line, const struct json *row, bool is_
     if (!str_is(cause, "topic"))
         bld_fmt(line, "%s",
                 str_is(cause, "queues") ? " with the queues that go" : " by the new reserve.time");
+    if (json_get(row, "waiting"))
+        bld_fmt(line, "; delayed or in a transaction: %" PRId64, json_get_i64(row, "waiting", 0));
     if (kept > 0 && !str_is(cause, "retention"))
         bld_fmt(line, "; its policy keeps %" PRId64, kept);
 }

@@ -27,7 +27,7 @@ static const struct {
     {"keepsOrder",
      "Each key keeps its order: new messages wait until the groups have consumed the old ones."},
     {"retires", "The queues that go stay readable until every group has consumed them."},
-    {"retentionShorter", "Messages may expire sooner. A longer reserve.time does not bring them back."},
+    {"retentionShorter", "Messages may expire sooner. A longer retention does not bring them back."},
     {"orderNotTold",
      "The topic's orderTopicConf may still have the old number of queues: see updateOrderConf."},
     {"topicNotThere", "Broker groups that lack the topic do not get it, because only attributes are named. "
