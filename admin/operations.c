@@ -7,9 +7,9 @@ struct topic_config topic_config_of(const struct json *config, int64_t queues)
 {
     return (struct topic_config){.read_queues = json_get_i64(config, "readQueueNums", queues),
                                  .write_queues = json_get_i64(config, "writeQueueNums", queues),
-                                 .perm = json_get_i64(config, "perm", TOPIC_PERM_DEFAULT),
-                                 .sys_flag = json_get_i64(config, "topicSysFlag", 0),
-                                 .order = json_get_bool(config, "order", false)};
+                                 .perm = model_get_i64(config, ROW_PERM),
+                                 .sys_flag = model_get_i64(config, ROW_TOPIC_SYS_FLAG),
+                                 .order = model_get_bool(config, ROW_ORDER)};
 }
 
 void request_physical(struct remoting_out *q)

@@ -28,10 +28,10 @@ static void put_plain_settings(struct jw *w, const struct json *settings, int64_
     if (static_queues > 0)
         jw_put_i64(w, STATIC_KEY, static_queues);
     else
-        jw_put_i64(w, reads, json_get_i64(settings, reads, TOPIC_QUEUES_DEFAULT));
+        jw_put_i64(w, reads, json_get_i64(settings, reads, model_initial_i64(ROW_READ_QUEUES)));
     jw_put_i64(w, model_name(ROW_TOPIC_SYS_FLAG), model_get_i64(settings, ROW_TOPIC_SYS_FLAG));
     if (static_queues <= 0)
-        jw_put_i64(w, writes, json_get_i64(settings, writes, TOPIC_QUEUES_DEFAULT));
+        jw_put_i64(w, writes, json_get_i64(settings, writes, model_initial_i64(ROW_WRITE_QUEUES)));
 }
 
 int64_t topics_static_queues(const char *value)
@@ -309,7 +309,7 @@ void topics_keep_places(const struct plan *p, const struct step *s, struct remot
 static int put_topic(struct plan *p, const struct step *s, struct err *err)
 {
     struct remoting_out q;
-    int64_t physical_queues = TOPIC_QUEUES_DEFAULT;
+    int64_t physical_queues = model_initial_i64(ROW_WRITE_QUEUES);
     if (topics_static_queues(s->after) > 0) {
         struct json_doc *doc;
         q = request_with(GET_TOPIC_CONFIG, "topic", str_of(s->topic));

@@ -29,6 +29,7 @@ static void write_row(struct jw *w, const struct model_row *row)
     put_optional(w, "plain", row->plain);
     put_optional(w, "plainWords", row->plain_words);
     put_optional(w, "default", row->usual);
+    put_optional(w, "initial", row->initial);
     put_optional(w, "words", row->words);
     jw_put_i64(w, "min", row->min);
     jw_put_i64(w, "max", row->max);

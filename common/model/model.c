@@ -143,6 +143,17 @@ bool model_get_bool(const struct json *holder, enum model_id id)
     return json_get_bool(holder, model_name(id), str_is(str_of(model_row(id)->usual), "true"));
 }
 
+const char *model_initial(const struct model_row *row)
+{
+    return row->initial ? row->initial : row->usual;
+}
+
+int64_t model_initial_i64(enum model_id id)
+{
+    int64_t number;
+    return str_to_i64(str_of(model_initial(model_row(id))), &number) ? number : 0;
+}
+
 enum json_type model_json_type(const struct model_row *row)
 {
     if (model_is_attribute(row))

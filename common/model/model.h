@@ -91,6 +91,7 @@ struct model_row {
     const char *field;       /* the catalogue's name for it, if model_field could not derive that */
     const char *field_words; /* "word=value, word=value": what that field holds, if that differs */
     const char *usual;       /* the default, or NULL if there is none */
+    const char *initial;     /* what the tools give a new object, if the row has no default */
     int64_t min, max;
     const char *unit;  /* as in common/text/spelling.h */
     const char *words; /* "a, b" */
@@ -154,6 +155,9 @@ struct str model_value(enum model_id id, const struct json *settings);
 struct str model_get_str(const struct json *holder, enum model_id id);
 int64_t model_get_i64(const struct json *holder, enum model_id id);
 bool model_get_bool(const struct json *holder, enum model_id id);
+/* These two return what the tools give a new object: the row's `initial`, or else its default, or else NULL or 0. */
+const char *model_initial(const struct model_row *row);
+int64_t model_initial_i64(enum model_id id);
 /* Returns the JSON type in which brokers want a single value, or an item of a list. */
 enum json_type model_json_type(const struct model_row *row);
 /* Writes a checked value with that type. */

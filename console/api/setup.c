@@ -2,6 +2,7 @@
 #include "console/api/setup.h"
 
 #include "common/base/mem.h"
+#include "common/model/model.h"
 #include "common/text/secret.h"
 #include "console/api/fanout.h"
 
@@ -63,16 +64,16 @@ void setup_prepare_topic(struct api_request *rq)
 
 static void write_topic_config(struct jw *w, const char *broker, const struct json_doc *config)
 {
-    /* What `mqadmin updateTopic` gives a new topic. */
-    static const char *const defaults[][2] = {
-        {"readQueueNums", "8"}, {"writeQueueNums", "8"},           {"perm", "6"},
-        {"order", "false"},     {"topicFilterType", "SINGLE_TAG"}, {"topicSysFlag", "0"}};
-    for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++) {
-        const struct json *v = json_get(json_root(config), defaults[i][0]);
+    static const char *const names[] = {"readQueueNums", "writeQueueNums",  "perm",
+                                        "order",         "topicFilterType", "topicSysFlag"};
+    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
+        const struct json *v = json_get(json_root(config), names[i]);
+        /* The filter type has no row. */
+        const struct model_row *row = model_find(MODEL_TOPIC, str_of(names[i]));
         if (v)
             write_setting(w, broker, v->key,
                           v->type == JSON_BOOL ? str_of(v->boolean ? "true" : "false") : json_str(v),
-                          defaults[i][1]);
+                          row ? model_initial(row) : "SINGLE_TAG");
     }
     for (const struct json *a = site_first(config, "attributes"); a; a = a->next)
         write_setting(w, broker, a->key, json_str(a), NULL);

@@ -48,7 +48,7 @@ static void zsh_options(const struct admin_verb *v)
     const struct admin_option *o;
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
         printf(o->letter ? " \\\n    {--%s,-%c}'[" : " \\\n    '--%s[", o->name, o->letter);
-        zsh_text(o->meaning);
+        zsh_text(admin_option_meaning(o));
         printf("]%s'", admin_option_is_flag(o) ? "" : ":value:_mqadmin_candidates");
     }
     printf(" ;;\n");

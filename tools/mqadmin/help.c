@@ -109,7 +109,7 @@ void help_options(const struct admin_verb *v)
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
         takes_time |= strstr(o->name, "imestamp") || strstr(o->meaning, "this time");
         printf(o->letter ? " -%c," : "    ", o->letter);
-        printf("--%-24s %s%s\n", o->name, o->meaning, required(o));
+        printf("--%-24s %s%s\n", o->name, admin_option_meaning(o), required(o));
     }
     if (takes_time)
         puts(TIME_FORMS);
@@ -146,7 +146,7 @@ static void man_verb(const struct admin_verb *v)
     for (const struct admin_option *o = v->options; o->name; o++) {
         printf("\n.TP\n\\fB\\-%c\\fR, \\fB\\-\\-%s\\fI%s\\fR%s\n", o->letter, o->name, argument(o),
                required(o));
-        roff(o->meaning);
+        roff(admin_option_meaning(o));
     }
 }
 
@@ -205,7 +205,8 @@ static void markdown_verb(const struct admin_verb *v, const struct admin_verb *p
     o += targets ? 2 : 0;
     printf("%s\n%s", targets ? " Takes a [target](#targets)." : "", o->name ? "\n" : "");
     for (; o->name; o++)
-        printf("- `-%c`, `--%s%s`%s: %s\n", o->letter, o->name, argument(o), required(o), o->meaning);
+        printf("- `-%c`, `--%s%s`%s: %s\n", o->letter, o->name, argument(o), required(o),
+               admin_option_meaning(o));
 }
 
 void help_markdown(const struct admin_subject *const *subjects)

@@ -13,8 +13,6 @@ import {once} from './screen.js';
 import {h} from './view.js';
 import {hasWord, t} from './words.js';
 
-const NEW_QUEUES = 8;
-
 let model;
 
 /** Fetches the settings' names, defaults and ranges, once. No form can be drawn before that. */
@@ -25,8 +23,8 @@ export async function loadModel() {
 const rowsOf = (kind, parent) =>
     model.filter(row => row.kind === kind && row.parent === parent && !row.flags.includes('internal'));
 const rowOf = (kind, name) => rowsOf(kind).find(row => row.name === name);
-const defaultsOf = kind => Object.fromEntries(rowsOf(kind).filter(row => row.default)
-    .map(row => [row.name, row.type === 'word' ? row.default : JSON.parse(row.default)]));
+const defaultsOf = kind => Object.fromEntries(rowsOf(kind).filter(row => row.initial ?? row.default)
+    .map(row => [row.name, row.type === 'word' ? row.default : JSON.parse(row.initial ?? row.default)]));
 
 // Windows' shell writes UTF-16. It begins with a byte order mark, or else its first character has a zero byte.
 async function textOf(file) {
@@ -170,9 +168,8 @@ export const FORMS = {
         }}),
     },
     createTopic: {
-        fields: args => [input('topic', args.topic), settingsFields({
-            readQueueNums: NEW_QUEUES, writeQueueNums: NEW_QUEUES, attributes: {}, ...defaultsOf('topic'),
-            ...args.settings})],
+        fields: args => [input('topic', args.topic),
+            settingsFields({attributes: {}, ...defaultsOf('topic'), ...args.settings})],
         read: values => ({topic: values.topic, settings: settingsOf(values)}),
     },
     changeTopic: {          // topic

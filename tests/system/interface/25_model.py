@@ -51,6 +51,7 @@ def line_of(row):
     meaning += [text for flag, text in FLAGS.items() if flag in row["flags"]]
     meaning += [f"{cause(row, row[key])} can {text}." for key, text in EFFECTS.items() if key in row]
     default = f"`{row['default']}`" if "default" in row else ""
+    default += f"`{row['initial']}` for a new {row['kind']}" if "initial" in row else ""
     return f"| {name} | {plain} | {values} | {default} | {' '.join(meaning)} |\n"
 
 

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/base/escape.h"
+#include "common/model/model.h"
 #include "common/text/moment.h"
 #include "common/text/nearest.h"
 #include "common/text/option.h"
@@ -31,6 +32,20 @@ static const struct admin_option watch = {0, "watch", OPT_INTERVAL,
 static const struct admin_option dry_run = {0, "dry-run", OPT_FLAG,
                                             "say what would be done, and change nothing"};
 static const struct admin_option help = {'h', "help", OPT_FLAG, "list the options"};
+
+const char *admin_option_meaning(const struct admin_option *o)
+{
+    static char text[MODEL_TEXT_SIZE];
+    const char *mark = strstr(o->meaning, "(=");
+    if (!mark)
+        return o->meaning;
+    struct str name = {mark + 2, strcspn(mark + 2, ")")};
+    const struct model_row *row = model_find(MODEL_TOPIC, name);
+    row = row ? row : model_find(MODEL_GROUP, name);
+    ENSURE(row && model_initial(row));
+    snprintf(text, sizeof text, "%.*s(%s)", (int)(mark - o->meaning), o->meaning, model_initial(row));
+    return text;
+}
 
 const struct admin_option *admin_option_at(const struct admin_verb *v, uint32_t at)
 {
@@ -174,9 +189,9 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
     if (o == &profile && a->verb->flags & VERB_LOCAL)
         return err_set(err, ERR_INVALID, "%s asks no cluster, so --profile has no effect", a->verb->name);
     if (o->kind == OPT_REFUSED)
-        return err_set(err, ERR_INVALID, "--%s is %s", o->name, o->meaning);
+        return err_set(err, ERR_INVALID, "--%s is %s", o->name, admin_option_meaning(o));
     if (o->kind == OPT_UNUSED || o->kind == OPT_UNUSED_FLAG)
-        escape_fprintf(stderr, "mqadmin: --%s is %s\n", o->name, o->meaning);
+        escape_fprintf(stderr, "mqadmin: --%s is %s\n", o->name, admin_option_meaning(o));
     a->json |= o == &json;
     a->dry_run |= o == &dry_run;
     return o == &json || o == &dry_run ? 0 : take_value(a, o, value, err);

@@ -38,10 +38,13 @@ struct admin_option {
     char letter; /* by which the verb asks for it; not n or h */
     const char *name;
     unsigned kind;       /* enum option_kind */
-    const char *meaning; /* with the default in parentheses */
+    const char *meaning; /* ends with the default in parentheses; "(=perm)" takes it from the model */
 };
 
 #define NO_EFFECT "without effect: "
+
+/* Returns the option's meaning as users read it. The text lasts until the next call. */
+const char *admin_option_meaning(const struct admin_option *o);
 
 static inline bool admin_option_is_flag(const struct admin_option *o)
 {

@@ -208,7 +208,7 @@ static const struct admin_verb create_verb = {
     create_topic,
     OBJECT_CHANGES | VERB_OF_CLUSTER,
     {TOPIC_OPTIONS,
-     {'q', "queues", OPT_VALUE, "queues on each broker group (8)"},
+     {'q', "queues", OPT_VALUE, "queues on each broker group (=writeQueueNums)"},
      TYPE_OPTION,
      RETENTION_OPTION,
      {'C', "compacted", OPT_FLAG, "keep the newest message of each key; it needs an archive"},

@@ -26,11 +26,13 @@
 static int read_config(const struct admin *a, struct topic_config *t, struct err *err)
 {
     bool unit = false, unit_sub = false;
-    int rc = admin_number(a, 'r', TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->read_queues, err);
-    rc =
-        rc != 0 ? rc : admin_number(a, 'w', TOPIC_QUEUES_DEFAULT, 1, ROUTE_QUEUES_MAX, &t->write_queues, err);
+    int rc =
+        admin_number(a, 'r', model_initial_i64(ROW_READ_QUEUES), 1, ROUTE_QUEUES_MAX, &t->read_queues, err);
+    rc = rc != 0 ? rc
+                 : admin_number(a, 'w', model_initial_i64(ROW_WRITE_QUEUES), 1, ROUTE_QUEUES_MAX,
+                                &t->write_queues, err);
     rc = rc != 0 ? rc : admin_number(a, 'p', model_get_i64(NULL, ROW_PERM), 0, TOPIC_PERM_ALL, &t->perm, err);
-    rc = rc != 0 ? rc : admin_bool(a, 'o', false, &t->order, err);
+    rc = rc != 0 ? rc : admin_bool(a, 'o', model_get_bool(NULL, ROW_ORDER), &t->order, err);
     rc = rc != 0 ? rc : admin_bool(a, 'u', false, &unit, err);
     rc = rc != 0 ? rc : admin_bool(a, 's', false, &unit_sub, err);
     t->sys_flag = (unit ? UNIT_SYS_FLAG : 0) | (unit_sub ? UNIT_SUB_SYS_FLAG : 0);
@@ -187,10 +189,10 @@ static const struct admin_verb update_topic_verb = {
     VERB_CHANGES | VERB_OF_CLUSTER | VERB_SHARES,
     {TARGET_OPTIONS,
      {'t', "topic", OPT_REQUIRED, "topic name"},
-     {'r', "readQueueNums", OPT_VALUE, "queues to read (8)"},
-     {'w', "writeQueueNums", OPT_VALUE, "queues to write (8)"},
-     {'p', "perm", OPT_VALUE, "2 write, 4 read, 6 both (6)"},
-     {'o', "order", OPT_VALUE, "true: an order topic (false)"},
+     {'r', "readQueueNums", OPT_VALUE, "queues to read (=readQueueNums)"},
+     {'w', "writeQueueNums", OPT_VALUE, "queues to write (=writeQueueNums)"},
+     {'p', "perm", OPT_VALUE, "2 write, 4 read, 6 both (=perm)"},
+     {'o', "order", OPT_VALUE, "true: an order topic (=order)"},
      {'u', "unit", OPT_VALUE, "true: a unit topic (false)"},
      {'s', "hasUnitSub", OPT_VALUE, "true: has unit subscriptions (false)"},
      {'a', "attributes", OPT_VALUE | LIST_COMMAS, "+key=value,-key"},
