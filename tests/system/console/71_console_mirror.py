@@ -102,6 +102,7 @@ def lists(api):
     assert column(api, "/search", "kind", "group", q="<B>") == [("client", "hangs")]
     assert column(api, "/topics/T/route", "readQueueNums") == [4]
     assert ("readQueueNums", "4") in column(api, "/topics/T/settings", "name", "value")
+    assert {("readQueueNums", "8"), ("perm", "6"), ("order", "false")} <= set(column(api, "/topics/T/settings", "name", "default"))
     assert ("queueStuckMs", "200") in column(api, "/cluster/broker-s/settings", "name", "value")
     assert "secret" not in json.dumps(api.get("/support"))
     until(lambda: 4 in api.get("/history", series="reading:T@hangs:lag", **{"from": -5000})["series"][0]["values"], "a point")
