@@ -40,6 +40,8 @@ $(B)/tests/unit/client/consumer/test_once_table: private ALL_LDFLAGS += -Wl,--wr
 # $(call wraps,sources): the linker's flags for their stand-ins; see tests/sim/world/stand_in.h.
 wraps = $(shell sed -n 's/^STAND_IN(\(.*\));/-Wl,--wrap=\1/p' $1)
 $(B)/tests/unit/broker/archive/test_shipping: private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))
+$(addprefix $(B)/tests/unit/,admin/test_retention admin/plans/test_runner common/tls/test_tls_authorities): \
+  private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))
 # The code of these folders starts no thread, so ThreadSanitizer needs only those of their tests that do.
 ifeq ($(FLAVOUR),tsan)
 UNIT_TESTS := $(filter-out $(patsubst %.c,$(B)/%,$(shell grep -rLE 'worker_new[^_]|thread_start|pthread_create' \

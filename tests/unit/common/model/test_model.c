@@ -75,13 +75,19 @@ static const struct {
     {ROW_RESERVE_TIME, "7days", "30d", LOSES, LOSES}, /* Brokers ignore the first. */
     {ROW_LITE_EXPIRATION, "", "60", LOSES, 0},
     {ROW_LITE_EXPIRATION, "0", "-1", 0, 0},
+    {ROW_LITE_EXPIRATION, "soon", "60", LOSES,
+     0}, /* A stored value that means nothing counts as the default. */
+    {ROW_CONSUME, "false", "7", WIDENS, 0},
     {ROW_CONSUME, "false", "", WIDENS, 0},
+    {ROW_CONSUME, "yes", "true", 0, 0},
     {ROW_RETRIES, "3", "", 0, 0},
     {ROW_USER_TYPE, "", "Super", WIDENS, 0},
     {ROW_USER_STATUS, "disable", "enable", WIDENS, 0},
     {ROW_USER_STATUS, "false", "true", WIDENS, 0},
     {ROW_PASSWORD, "x", "y", WIDENS, WIDENS},
+    {ROW_PASSWORD, "", "(unset)", 0, 0},
     {ROW_FILE_RESERVED_TIME, "2160", "", LOSES, 0},
+    {ROW_FILE_RESERVED_TIME, "2000000", "100", LOSES, 0}, /* A number out of range still has its order. */
     {ROW_LOG_MAX_BYTES, "0", "1g", LOSES, 0},
     {ROW_FORCED_CLEAN, "false", "true", LOSES, 0},
     {ROW_RETAIN_UNREAD, "true", "false", LOSES, 0},
@@ -119,6 +125,9 @@ START_TEST(rows_of_one_object_bear_on_each_other)
                       0);
     ck_assert_uint_eq(effects_between(MODEL_USER, "{\"roles\":[\"a\"]}", "{}"), WIDENS);
     ck_assert_uint_eq(effects_between(MODEL_USER, "{}", "{\"roles\":[\"a\"]}"), WIDENS);
+    ck_assert_uint_eq(effects_between(MODEL_USER, "{\"roles\":[\"a\"]}", "{\"roles\":[\"b\"]}"), WIDENS);
+    ck_assert_uint_eq(effects_between(MODEL_TOPIC, "{\"writeQueueNums\":4}", "{\"writeQueueNums\":8}"),
+                      MOVES);
 }
 END_TEST
 
@@ -133,6 +142,26 @@ START_TEST(a_rule_widens_if_it_allows_more_or_denies_less)
     many.allows = false;
     ck_assert(model_rule_effects(&many, &few) == WIDENS && model_rule_effects(&few, &many) == 0);
     ck_assert(model_rule_effects(&few, NULL) == WIDENS && model_rule_effects(NULL, &few) == 0);
+}
+END_TEST
+
+static struct rule rule_from(bool allows, const char *source)
+{
+    struct rule rule = {.allows = allows, .actions = ACTION_PUB, .source_count = source != NULL};
+    ck_assert(!source || source_parse(str_of(source), rule.sources, NULL) == 0);
+    return rule;
+}
+
+START_TEST(a_rule_widens_if_it_admits_other_addresses)
+{
+    struct rule here = rule_from(_i, "10.0.0.0/8"), there = rule_from(_i, "11.0.0.0/8"),
+                all = rule_from(_i, NULL);
+    ck_assert_uint_eq(model_rule_effects(&here, &here), 0);
+    ck_assert_uint_eq(model_rule_effects(&here, &there), WIDENS);
+    if (all.allows)
+        ck_assert_uint_eq(model_rule_effects(&here, &all), WIDENS);
+    else
+        ck_assert(model_rule_effects(&all, &here) == WIDENS && model_rule_effects(&here, &all) == 0);
 }
 END_TEST
 
@@ -158,6 +187,7 @@ int main(void)
     tcase_add_loop_test(tc, a_change_is_judged_in_both_directions, 0, COUNT(changes));
     tcase_add_test(tc, rows_of_one_object_bear_on_each_other);
     tcase_add_test(tc, a_rule_widens_if_it_allows_more_or_denies_less);
+    tcase_add_loop_test(tc, a_rule_widens_if_it_admits_other_addresses, 0, 2);
     tcase_add_test(tc, stored_values_keep_their_meaning);
     suite_add_tcase(s, tc);
     SRunner *runner = srunner_create(s);
