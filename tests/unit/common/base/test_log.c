@@ -76,6 +76,29 @@ START_TEST(test_foreign_control_characters_are_masked)
 }
 END_TEST
 
+static char copied[1024];
+
+static void copy(const char *line, size_t len)
+{
+    strncat(copied, line, len);
+}
+
+START_TEST(test_the_copy_gets_every_kind_of_line)
+{
+    int fd = divert_stderr();
+    ck_assert_int_ge(dup2(STDERR_FILENO, STDOUT_FILENO), 0);
+    log_set_copy(copy);
+    log_set_format((enum log_format)_i);
+    log_announce("announced\t%d", 1);
+    const char *shown = read_all(fd);
+    ck_assert(_i == LOG_FORMAT_JSON ? shown[0] == '{' : strcmp(shown, "announced\\t1\n") == 0);
+    log_print(LOG_LEVEL_WARN, "printed");
+    LOG_INFO("logged", "a=%d", 1);
+    ck_assert_msg(strstr(copied, "announced") && strstr(copied, "printed") && strstr(copied, "logged"), "%s",
+                  copied);
+}
+END_TEST
+
 START_TEST(test_long_lines_are_cut)
 {
     int fd = divert_stderr();
@@ -215,6 +238,7 @@ int main(void)
     tcase_add_test(tc, test_line_has_time_level_event_and_pairs);
     tcase_add_test(tc, test_levels_hold_lines_back);
     tcase_add_test(tc, test_foreign_control_characters_are_masked);
+    tcase_add_loop_test(tc, test_the_copy_gets_every_kind_of_line, LOG_FORMAT_TEXT, LOG_FORMAT_JSON + 1);
     tcase_add_test(tc, test_long_lines_are_cut);
     tcase_add_test(tc, test_full_stderr_drops_and_counts);
     tcase_add_test(tc, test_every_lets_the_first_through_and_counts_the_rest);
