@@ -12,7 +12,7 @@ static void on_poll(void *arg)
 {
     struct boot_line *b = arg;
     const struct front *f = b->front;
-    if (f->why_not_ready(f->ready_arg)) {
+    if (front_why_not_ready(f)) {
         timer_start(&b->poll, READY_POLL_MS);
         return;
     }

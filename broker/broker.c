@@ -1,7 +1,7 @@
 /*
  * broker.c - builds the parts in this order, and takes them apart again. hooks.c passes on what they report.
  *
- *   disk -> store -> checkpoint -> state -> front -> replicas' transport -> node -> registrar -> routing ->
+ *   disk -> store -> checkpoint -> state -> replicas' transport -> node -> the table of modules (modules.def) ->
  *   client listeners -> group address -> HTTP
  *
  * Threads (docs/internals/architecture.md): the loop, and workers that own one thing each: flush (records), meta (term
@@ -18,18 +18,12 @@
 
 #include "broker/acl_files.h"
 #include "broker/alone.h"
-#include "broker/archive/archive.h"
-#include "broker/cluster/cluster.h"
 #include "broker/config/exposed.h"
 #include "broker/config/zones.h"
 #include "broker/dev.h"
-#include "broker/first_admin.h"
-#include "broker/front/front.h"
 #include "broker/hooks.h"
-#include "broker/monitor/mirrors.h"
 #include "broker/recovery_notes.h"
 #include "broker/registration/founding.h"
-#include "broker/registration/introducer.h"
 #include "broker/replicas.h"
 #include "broker/rescue.h"
 #include "broker/retention/retention.h"
@@ -148,7 +142,7 @@ static int decide_founding(const struct broker *b, struct dl_core_opts *core, st
 
 static int open_state(struct broker *b, struct err *err)
 {
-    struct damage *damage = b->front.damage;
+    struct damage *damage = b->modules.damage;
     struct err cause = {0};
     struct dl_core_start log;
     dl_store_start(b->store, &log);
@@ -219,6 +213,7 @@ static int make_node(struct broker *b, uint64_t seed, struct err *err)
 static void open_copies(struct broker *b)
 {
     struct copies_parts parts = {.settings = b->settings,
+                                 .conf = b->modules.conf,
                                  .group = group_name(b),
                                  .state_dir = b->state_dir,
                                  .loop = b->loop,
@@ -229,7 +224,7 @@ static void open_copies(struct broker *b)
                                  .transport = &b->transport,
                                  .self = b->id.self,
                                  .restart = hooks_restart,
-                                 .damage = b->front.damage,
+                                 .damage = b->modules.damage,
                                  .on_damaged = hooks_on_snapshot_damaged,
                                  .arg = b};
     copies_open(&b->copies, &parts);
@@ -246,7 +241,7 @@ static int open_client_port(struct broker *b, uint16_t port, const struct conn_l
     int rc = listen_bind(b->settings->listen_host, port, is_balanced ? LISTEN_RESETS : 0, &fd, err);
     if (rc != 0)
         return rc;
-    rc = listener_adopt(b->loop, fd, port, ops, limits, &b->front, out, err);
+    rc = listener_adopt(b->loop, fd, port, ops, limits, &b->modules.f, out, err);
     if (rc != 0)
         close(fd);
     return rc;
@@ -272,90 +267,21 @@ static int listen_for_clients(struct broker *b, struct err *err)
         rc = open_client_port(b, (uint16_t)(s->listen_port - VIP_PORT_DISTANCE), &limits, &b->vip, err);
     if (rc != 0)
         return err_set(err, rc, "listenHost, listenPort: %s", err->text);
-    rc = group_address_open(&b->front, &hooks_for_clients, &limits, &b->group_address, err);
-    rc = rc != 0 ? rc : messaging_open(&b->front, limits.threads, &b->messaging, err);
-    return rc != 0 ? rc : routing_listen(b->routing, &limits, err);
+    rc = group_address_open(&b->modules.f, b->modules.address_clients, b->modules.go_polls,
+                            &hooks_for_clients, &limits, &b->group_address, err);
+    rc = rc != 0 ? rc
+                 : messaging_open(&b->modules.f, b->modules.rng, b->modules.dispatch, limits.threads,
+                                  &b->messaging, err);
+    return rc != 0 ? rc : routing_listen(b->modules.routing, &limits, err);
 }
 
 static int open_health(struct broker *b, struct err *err)
 {
-    struct health_parts parts = {&b->front,        b->registrar, b->peers,   b->clients, b->vip,
-                                 b->group_address, b->messaging, b->archive, &b->stages};
-    return health_open(&parts, &b->health, err);
-}
-
-/* At the start, and whenever updateBrokerConfig may have changed namesrvAddr. */
-static int follow_nameservers(struct broker *b, struct err *err)
-{
-    struct buf *setting = settings_nameservers(b->settings);
-    const char *text = (const char *)setting->data;
-    int rc = b->registrar ? registrar_follow(b->registrar, text, err)
-                          : registrar_new(&b->front, text, &b->registrar, err);
-    buf_unref(setting);
+    struct health_ports ports = {b->peers, b->clients, b->vip, b->group_address, b->messaging, &b->stages};
+    b->modules.ports = &ports;
+    int rc = modules_start(&b->modules, MODULE_health, err);
+    b->modules.ports = NULL;
     return rc;
-}
-
-static void register_now(void *arg)
-{
-    struct broker *b = arg;
-    if (!b->registrar || b->stop.begun)
-        return;
-    struct err err;
-    if (follow_nameservers(b, &err) != 0)
-        LOG_WARN_EVERY(10000, "the old nameservers stay", "cause=\"%s\"", err.text);
-    registrar_poke(b->registrar);
-    introducer_poke(b->introducer);
-}
-
-static void when_registered(void *arg, void (*done)(void *ctx), void *ctx)
-{
-    const struct broker *b = arg;
-    if (b->registrar)
-        registrar_wait(b->registrar, done, ctx);
-    else
-        done(ctx);
-}
-
-static const char *any_nameserver(void *arg)
-{
-    const struct broker *b = arg;
-    return registrar_nameserver(b->registrar);
-}
-
-static void visit_silent_nameservers(void *arg, void (*visit)(void *ctx, const char *address), void *ctx)
-{
-    const struct broker *b = arg;
-    registrar_visit_silent(b->registrar, visit, ctx);
-}
-
-static bool is_unregistered(void *arg)
-{
-    const struct broker *b = arg;
-    return b->registrar && registrar_is_unknown(b->registrar);
-}
-
-static const char *nameserver_to_ask(void *arg)
-{
-    const struct broker *b = arg;
-    return registrar_nameserver_to_ask(b->registrar);
-}
-
-static void on_roster_change(void *arg)
-{
-    struct broker *b = arg;
-    cluster_request_round(b->front.cluster);
-    if (!b->stop.begun)
-        introducer_poke(b->introducer);
-}
-
-static void open_routing(struct broker *b)
-{
-    b->routing = routing_new(&(struct routing_opts){.front = &b->front,
-                                                    .worker = b->copies.worker,
-                                                    .nameserver = any_nameserver,
-                                                    .on_change = on_roster_change,
-                                                    .arg = b});
-    b->introducer = introducer_new(&b->front, b->registrar, b->routing);
 }
 
 static struct audit *open_audit(const struct broker *b)
@@ -366,9 +292,10 @@ static struct audit *open_audit(const struct broker *b)
     return audit_new(b->loop, &b->settings->audit, dir, server);
 }
 
-static void make_front(struct broker *b, uint64_t seed)
+static void prepare_modules(struct broker *b, uint64_t seed)
 {
-    struct front *f = &b->front;
+    struct modules *m = &b->modules;
+    struct front *f = &m->f;
     f->loop = b->loop;
     f->node = b->node;
     f->members = dl_node_members(b->node);
@@ -377,19 +304,14 @@ static void make_front(struct broker *b, uint64_t seed)
     f->state = b->state;
     f->self = b->id.self;
     f->started_ms = clock_wall_ms();
-    f->register_now = register_now;
-    f->when_registered = when_registered;
-    f->nameserver = nameserver_to_ask;
-    f->visit_silent_nameservers = visit_silent_nameservers;
-    f->is_unregistered = is_unregistered;
-    f->register_arg = b;
-    f->backup = backup_ask;
-    f->last_backup_ms = &b->copies.backup.last_ms;
-    f->backup_arg = &b->copies.backup;
-    f->seed = seed;
-    f->more_accounts = acl_files_source(b->acl_files);
-    front_init(f);
-    b->front_made = true;
+    m->more_accounts = acl_files_source(b->acl_files);
+    m->own_ip = b->id.own_ip;
+    m->seed = seed;
+    m->group = group_name(b);
+    m->checkpoint = &b->checkpoint;
+    m->copies = &b->copies;
+    m->restart = hooks_restart;
+    m->restart_arg = b;
 }
 
 static int protect_restored(struct broker *b, struct err *err)
@@ -397,7 +319,7 @@ static int protect_restored(struct broker *b, struct err *err)
     struct restored_note note;
     int rc = restored_note_read(b->settings->store_dir, &note, err);
     if (rc == 0)
-        retention_protect_restored(b->front.retention, note.end, note.time_ms);
+        retention_protect_restored(b->modules.retention, note.end, note.time_ms);
     else if (rc != ERR_NOT_FOUND)
         return err_set(err, rc, "%s; without this file, restored messages expire by their own age",
                        err->text);
@@ -406,49 +328,44 @@ static int protect_restored(struct broker *b, struct err *err)
 
 static int detach_restored(struct broker *b, struct err *err)
 {
-    int rc = detached_note_read(b->settings->store_dir, &b->front.detached_at, err);
-    detachment_update(&b->front);
+    int rc = detached_note_read(b->settings->store_dir, &b->modules.detachment->detached_at, err);
+    detachment_update(b->modules.detachment);
     return rc;
 }
 
 static int build(struct broker *b, uint64_t seed, struct err *err)
 {
-    int rc = identity_read(&b->front, &b->id, err);
+    int rc = identity_read(&b->modules.f, b->modules.conf, &b->id, err);
     rc = rc != 0 ? rc : rejoining_open(&b->rejoining, b->settings, err);
     rc = rc != 0 ? rc : tls_server_new(&b->settings->tls, &b->tls, err);
     rc = rc != 0 ? rc : credentials_for_daemon(&b->settings->tls, b->loop, &b->credentials, err);
-    rc = rc != 0 ? rc : cluster_key_new(&b->settings->cluster_key, &b->front.cluster_key, err);
+    rc = rc != 0 ? rc : cluster_key_new(&b->settings->cluster_key, &b->modules.f.cluster_key, err);
     if (rc != 0)
         return rc;
     rc = open_store(b, err);
-    rc = rc != 0 ? rc : repair_check_log(b->front.damage, err);
+    rc = rc != 0 ? rc : repair_check_log(b->modules.damage, err);
     rc = rc != 0 ? rc : open_state(b, err);
     if (rc != 0) {
-        b->rescuing = rescue_can_help(&b->store_opts, b->settings->join, &b->store, b->front.damage, rc, err);
+        b->rescuing =
+            rescue_can_help(&b->store_opts, b->settings->join, &b->store, b->modules.damage, rc, err);
         return b->rescuing ? 0 : rc;
     }
-    identity_keep_name(b->front.conf, b->state);
-    b->front.audit = open_audit(b);
+    identity_keep_name(b->modules.conf, b->state);
+    b->modules.audit = open_audit(b);
     rc = refuse_unmeant_group(b, err);
-    rc = rc != 0 ? rc : acl_files_open(b->loop, b->settings, b->front.audit, &b->acl_files, err);
+    rc = rc != 0 ? rc : acl_files_open(b->loop, b->settings, b->modules.audit, &b->acl_files, err);
     rc = rc != 0 ? rc : open_peers(b, err);
     rc = rc != 0 ? rc : make_node(b, seed, err);
     if (rc != 0)
         return rc;
     open_copies(b);
-    make_front(b, seed);
-    b->sites = sites_new(&b->front);
+    prepare_modules(b, seed);
     rejoining_watch(&b->rejoining, b->loop, b->node, b->copies.worker);
-    b->mirrors = mirrors_new(&b->front, b->copies.worker);
-    repair_open(&b->repair,
-                &(struct repair_parts){&b->front, &b->checkpoint, b->copies.worker, hooks_restart, b});
-    rc = protect_restored(b, err);
+    /* The notes of a restore must count before the archive and the nameservers hear of this broker. */
+    rc = modules_start_before(&b->modules, MODULE_archive, err);
+    rc = rc != 0 ? rc : protect_restored(b, err);
     rc = rc != 0 ? rc : detach_restored(b, err);
-    rc = rc != 0 ? rc : archive_open(&b->front, group_name(b), b->copies.maker, &b->archive, err);
-    rc = rc != 0 ? rc : first_admin_new(&b->front, b->copies.worker, &b->first_admin, err);
-    rc = rc != 0 ? rc : follow_nameservers(b, err);
-    if (rc == 0)
-        open_routing(b);
+    rc = rc != 0 ? rc : modules_start_before(&b->modules, MODULE_health, err);
     return rc != 0 ? rc : listen_for_clients(b, err);
 }
 
@@ -460,10 +377,10 @@ int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct b
      * and the loop must not wait for a lock that they hold. */
     if (tls_server_mode(&settings->tls) == TLS_DISABLED)
         (void)mallopt(M_ARENA_MAX, 2);
-    b->front.damage = damage;
+    b->modules.damage = damage;
     b->settings = settings;
-    b->front.conf = conf;
-    b->front.settings = settings;
+    b->modules.conf = conf;
+    b->modules.f.settings = settings;
     b->loop = loop_new();
     loop_measure_threads(b->loop);
     b->flush = worker_new(b->loop, "flush", 1);
@@ -473,7 +390,7 @@ int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct b
     async_flush_init(&b->async_flush, b->loop);
     stop_init(&b->stop, b->loop);
     drained_stop_init(&b->drained_stop, b->loop, hooks_stop, b);
-    boot_line_init(&b->boot_line, b->loop, &b->front);
+    boot_line_init(&b->boot_line, b->loop, &b->modules.f);
     hooks_init(b);
     snprintf(b->state_dir, sizeof b->state_dir, "%s/state", settings->store_dir);
     int rc = build(b, seed, err);
@@ -490,7 +407,7 @@ int broker_new(struct conf *conf, struct damage *damage, uint64_t seed, struct b
 
 void broker_attach_dev(struct broker *b, struct dev *dev)
 {
-    dev_attach(dev, &b->front, b->loop, hooks_stop, b);
+    dev_attach(dev, &b->modules.f, b->loop, hooks_stop, b);
 }
 
 int broker_run(struct broker *b, struct err *err)
@@ -498,7 +415,8 @@ int broker_run(struct broker *b, struct err *err)
     if (b->rescuing) {
         b->restarts = true;
         return rescue_run(
-            &(struct rescue_opts){b->loop, b->settings, b->front.damage, &b->store_opts, b->bad_record}, err);
+            &(struct rescue_opts){b->loop, b->settings, b->modules.damage, &b->store_opts, b->bad_record},
+            err);
     }
     int rc = open_health(b, err);
     if (rc != 0)
@@ -507,7 +425,7 @@ int broker_run(struct broker *b, struct err *err)
     async_flush_start(&b->async_flush, b->settings, b->store);
     dl_node_tick(b->node);
     LOG_INFO("broker started", "name=%s self=n%u address=%s store=%s applied=%llu", b->settings->broker_name,
-             b->id.self - 1, b->front.address, b->settings->store_dir,
+             b->id.self - 1, b->modules.f.address, b->settings->store_dir,
              (unsigned long long)state_applied(b->state));
     exposed_warn(b->settings);
     if (!b->settings->dev)
@@ -526,36 +444,22 @@ enum broker_next broker_next(const struct broker *b)
 
 bool broker_free(struct broker *b)
 {
-    archive_stop(b->archive);
-    sites_stop(b->sites);
-    repair_stop(&b->repair);
+    modules_detach(&b->modules);
     rejoining_close(&b->rejoining);
     acl_files_stop(b->acl_files);
-    mirrors_stop(b->mirrors);
-    first_admin_stop(b->first_admin);
-    routing_stop(b->routing);
     copies_stop(&b->copies);
     boot_line_release(&b->boot_line);
-    if (b->health)
-        health_close(b->health);
-    b->health = NULL;
     if (b->clients)
         listener_pause(b->clients);
     if (b->vip)
         listener_pause(b->vip);
     group_address_close(b->group_address);
-    introducer_free(b->introducer);
-    b->introducer = NULL;
-    if (b->registrar)
-        registrar_free(b->registrar);
-    b->registrar = NULL;
     timer_release(&b->wake);
     timer_release(&b->checkpoint_timer);
     async_flush_release(&b->async_flush);
     stop_release(&b->stop);
     drained_stop_release(&b->drained_stop);
-    if (b->front_made)
-        front_stop(&b->front);
+    modules_stop(&b->modules);
     if (b->node)
         dl_node_free(b->node); /* relayed requests that waited for it go back where they came from */
     b->node = NULL;
@@ -579,23 +483,16 @@ bool broker_free(struct broker *b)
     worker_free(b->meta);
     loop_turn(b->loop, 0); /* their last reports */
     group_address_free(b->group_address);
-    mirrors_free(b->mirrors);
-    routing_free(b->routing);
-    if (b->front_made)
-        front_release(&b->front);
+    modules_free(&b->modules);
     messaging_free(b->messaging);
-    archive_free(b->archive);
-    sites_free(b->sites);
-    first_admin_free(b->first_admin);
-    repair_release(&b->repair);
     copies_release(&b->copies);
     if (b->state) {
         state_close(b->state);
         b->checkpoint.close(b->checkpoint.impl);
     }
-    cluster_key_free(b->front.cluster_key);
+    cluster_key_free(b->modules.f.cluster_key);
     acl_files_free(b->acl_files);
-    audit_free(b->front.audit);
+    audit_free(b->modules.audit);
     loop_free(b->loop);
     credentials_free(b->credentials);
     tls_unref(b->tls);

@@ -7,8 +7,8 @@
 #include "broker/acl_files.h"
 #include "broker/address/group_address.h"
 #include "broker/archive/archive.h"
-#include "broker/first_admin.h"
 #include "broker/identity.h"
+#include "broker/process/first_admin.h"
 #include "broker/replicas.h"
 #include "broker/store_folder.h"
 #include "common/base/log.h"
@@ -119,12 +119,12 @@ static int check_keys(const struct settings *s, struct err *err)
 
 int check_settings(struct conf *conf, struct err *err)
 {
-    struct front front = {.conf = conf, .settings = conf->settings};
+    struct front front = {.settings = conf->settings};
     const struct settings *s = conf->settings;
     struct identity id = {0};
     int rc = check_store_folder(conf, err);
     rc = rc != 0 ? rc : check_replication_mode(conf, err);
-    rc = rc != 0 ? rc : identity_read(&front, &id, err);
+    rc = rc != 0 ? rc : identity_read(&front, conf, &id, err);
     rc = rc != 0 ? rc : daemon_check_directory("storePathRootDir", s->store_dir, err);
     rc = rc != 0 ? rc : check_nameservers(s, err);
     rc = rc != 0 ? rc : check_ports(s, &id, err);

@@ -150,9 +150,9 @@ static void on_poll(void *arg)
 {
     struct dev *dev = arg;
     const struct front *f = dev->f;
-    if (!f->why_not_ready || dev->has_announced) /* A broker that only repairs its store has no such hook. */
+    if (!f->raise || dev->has_announced) /* A broker that only repairs its store has no modules. */
         return;
-    dev->has_announced = !f->why_not_ready(f->ready_arg);
+    dev->has_announced = !front_why_not_ready(f);
     if (dev->has_announced)
         announce(dev);
     else

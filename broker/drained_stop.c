@@ -20,10 +20,10 @@ static void on_quorum(void *arg, const char *why_not)
     uint64_t now_ms = loop_now_ms(f->loop);
     if (!why_not)
         s->quorum_ms = now_ms;
-    if (!why_not && !replica_drain_is_on(f->replica_drain, f->self))
-        replica_drain_set(f->replica_drain, true);
+    if (!why_not && !replica_drain_is_on(s->replica_drain, f->self))
+        replica_drain_set(s->replica_drain, true);
     char waits_for[REPLICA_DRAIN_TEXT_MAX];
-    if (replica_drain_is_complete(f->replica_drain, waits_for)) {
+    if (replica_drain_is_complete(s->replica_drain, waits_for)) {
         s->stop(s->arg);
     } else if (now_ms >= s->quorum_ms + NO_QUORUM_MS || now_ms >= s->deadline_ms) {
         LOG_WARN("stops before it is drained", "cause=\"%s\"", why_not ? why_not : waits_for);
@@ -36,20 +36,23 @@ static void on_quorum(void *arg, const char *why_not)
 static void step(void *arg)
 {
     struct drained_stop *s = arg;
-    can_stop_ask(s->front, on_quorum, s);
+    can_stop_ask(s->raft_status, on_quorum, s);
 }
 
-void drained_stop_begin(struct drained_stop *s, const struct front *f)
+void drained_stop_begin(struct drained_stop *s, const struct front *f, struct audit *audit,
+                        struct replica_drain *replica_drain, const struct raft_status *raft_status)
 {
     if (s->front)
         return;
     s->front = f;
+    s->replica_drain = replica_drain;
+    s->raft_status = raft_status;
     if (f->settings->group_address || f->members->count == 1) {
         s->stop(s->arg);
         return;
     }
-    if (audit_begin_event(f->audit, "drainSignal"))
-        audit_end_event(f->audit);
+    if (audit_begin_event(audit, "drainSignal"))
+        audit_end_event(audit);
     s->quorum_ms = loop_now_ms(f->loop);
     s->deadline_ms = s->quorum_ms + (uint64_t)f->settings->client_route_refresh_ms + SPARE_MS;
     step(s);

@@ -9,8 +9,12 @@
 
 #include "broker/context/context.h"
 
+struct audit;
+
 struct drained_stop {
     const struct front *front; /* It is NULL until the signal. */
+    struct replica_drain *replica_drain;
+    const struct raft_status *raft_status;
     void (*stop)(void *arg);
     void *arg;
     struct timer step;
@@ -21,7 +25,8 @@ struct drained_stop {
 /* `stop(arg)` will be called when the drain is over. */
 void drained_stop_init(struct drained_stop *s, struct loop *loop, void (*stop)(void *arg), void *arg);
 /* Begins the drain. A second call does nothing. */
-void drained_stop_begin(struct drained_stop *s, const struct front *f);
+void drained_stop_begin(struct drained_stop *s, const struct front *f, struct audit *audit,
+                        struct replica_drain *replica_drain, const struct raft_status *raft_status);
 void drained_stop_release(struct drained_stop *s);
 
 #endif

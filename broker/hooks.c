@@ -3,8 +3,7 @@
 
 #include "broker/archive/archive.h"
 #include "broker/context/counters.h"
-#include "broker/front/front.h"
-#include "broker/remoting/peer_requests.h"
+#include "broker/process/peer_requests.h"
 #include "broker/request/gate.h"
 #include "broker/service/admission.h"
 #include "broker/state/prefetch.h"
@@ -35,8 +34,8 @@ static const void *on_apply(void *arg, const struct dl_entry *e)
     send_stages_on_apply(&b->stages, e->index);
     if (e->index >= b->prefetched_end && state_prefetch_pays(b->state))
         prefetch(b, e->index);
-    if (b->archive)
-        archive_on_apply(b->archive, e);
+    if (b->modules.archive)
+        archive_on_apply(b->modules.archive, e);
     return state_apply(b->state, dl_entry_place(e), e->kind, dl_entry_body(e), dl_entry_body_len(e));
 }
 
@@ -44,7 +43,7 @@ static void on_applied(void *arg, dl_index_t index)
 {
     struct broker *b = arg;
     (void)index;
-    front_on_applied(&b->front);
+    modules_on_applied(&b->modules);
     if (state_dirty_bytes(b->state) >= (uint64_t)b->settings->checkpoint_bytes && !state_flushing(b->state))
         state_flush(b->state, NULL, NULL);
 }
@@ -53,9 +52,8 @@ static void on_changed(void *arg, const struct dl_node_status *status)
 {
     struct broker *b = arg;
     send_stages_on_role_changed(&b->stages);
-    front_on_changed(&b->front, status);
+    modules_on_changed(&b->modules, status);
     group_address_on_changed(b->group_address);
-    sites_on_changed(b->sites);
     if (status->core.superseded)
         supersession_store(&b->supersession, b->node, b->copies.worker);
 }
@@ -80,14 +78,14 @@ static void on_fsync(void *arg, uint64_t us, uint64_t bytes)
 {
     struct broker *b = arg;
     (void)bytes;
-    metric_hist_add(&b->front.counters->fsync_latency, us);
+    metric_hist_add(&b->modules.f.counters->fsync_latency, us);
 }
 
 static void on_suspect(void *arg, dl_pos_t pos)
 {
     struct broker *b = arg;
-    if (b->repair.mender)
-        mender_suspect_log(b->repair.mender, pos);
+    if (b->modules.repair)
+        mender_suspect_log(b->modules.repair->mender, pos);
 }
 
 static void on_remade(void *arg, enum dl_part part, const char *path)
@@ -96,13 +94,13 @@ static void on_remade(void *arg, enum dl_part part, const char *path)
                                              [DL_PART_INDEX] = DAMAGE_SEGMENT_INDEX,
                                              [DL_PART_HARD] = DAMAGE_HARD_STATE};
     struct broker *b = arg;
-    damage_found_and_repaired(b->front.damage, kinds[part], path, "written again");
+    damage_found_and_repaired(b->modules.damage, kinds[part], path, "written again");
 }
 
 void hooks_on_snapshot_damaged(void *arg, const char *what)
 {
     struct broker *b = arg;
-    damage_found_and_repaired(b->front.damage, DAMAGE_SNAPSHOT, what, "removed, to be fetched again");
+    damage_found_and_repaired(b->modules.damage, DAMAGE_SNAPSHOT, what, "removed, to be fetched again");
 }
 
 static void on_message(void *arg, const struct dl_msg *msg, struct buf *records, uint32_t offset,
@@ -116,14 +114,14 @@ static void on_up(void *arg, dl_peer_t peer)
 {
     struct broker *b = arg;
     dl_node_on_up(b->node, peer);
-    front_on_peer(&b->front, peer, true);
+    modules_on_peer(&b->modules, peer, true);
 }
 
 static void on_down(void *arg, dl_peer_t peer, bool reset)
 {
     struct broker *b = arg;
     dl_node_on_down(b->node, peer, reset);
-    front_on_peer(&b->front, peer, false);
+    modules_on_peer(&b->modules, peer, false);
 }
 
 static void on_fetch(void *arg, uint64_t ticket, const struct dl_fetch *fetch)
@@ -132,18 +130,19 @@ static void on_fetch(void *arg, uint64_t ticket, const struct dl_fetch *fetch)
     if (dl_fetch_is_snapshot(fetch))
         sender_on_fetch(b->copies.sender, ticket, fetch);
     else if (dl_fetch_is_log(fetch))
-        sites_on_fetch(b->sites, ticket, fetch);
+        sites_on_fetch(b->modules.sites, ticket, fetch);
     else
-        aid_on_fetch(&b->repair.aid, ticket, fetch);
+        aid_on_fetch(&b->modules.repair->aid, ticket, fetch);
 }
 
 static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
 {
     struct broker *b = arg;
     if (relay->term != 0)
-        gate_on_relay(b->front.gate, from, ticket, relay);
-    else if (!routing_on_relay(b->routing, ticket, relay) && !messaging_on_relay(b->messaging, ticket, relay))
-        peer_request_serve(&b->front, from, ticket, relay);
+        gate_on_relay(b->modules.f.gate, from, ticket, relay);
+    else if (!routing_on_relay(b->modules.routing, ticket, relay) &&
+             !messaging_on_relay(b->messaging, ticket, relay))
+        peer_request_serve(&b->modules, from, ticket, relay);
 }
 
 /* ---- time ---- */
@@ -176,7 +175,7 @@ static void on_turn_end(void *arg)
         return;
     struct dl_batch appended = dl_node_turn_end(b->node);
     send_stages_on_turn_end(&b->stages, loop_woke_us(b->loop), appended, state_applied(b->state));
-    gate_on_turn_end(b->front.gate);
+    gate_on_turn_end(b->modules.f.gate);
 }
 
 static void on_checkpoint_time(void *arg)
@@ -199,7 +198,7 @@ static void on_client_open(struct conn *conn)
 static void on_client_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct front *f = conn_user(conn);
-    (void)dispatch_frame(&f->dispatch, conn, frame, len); /* a bad frame has closed conn */
+    (void)dispatch_frame(modules_of(f)->dispatch, conn, frame, len); /* a bad frame has closed conn */
 }
 
 static void on_client_close(struct conn *conn, int why)
@@ -214,7 +213,7 @@ const struct conn_ops hooks_for_clients = {
 
 static void on_balanced_open(struct conn *conn)
 {
-    struct broker *b = (struct broker *)((char *)conn_user(conn) - offsetof(struct broker, front));
+    struct broker *b = (struct broker *)((char *)conn_user(conn) - offsetof(struct broker, modules.f));
     disconnect_on_open(&b->stop.connections, conn);
     on_client_open(conn);
 }
@@ -222,8 +221,8 @@ static void on_balanced_open(struct conn *conn)
 static void on_balanced_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct front *f = conn_user(conn);
-    if (dispatch_frame(&f->dispatch, conn, frame, len) == 0)
-        disconnect_on_frame(conn, &f->dispatch.scratch);
+    if (dispatch_frame(modules_of(f)->dispatch, conn, frame, len) == 0)
+        disconnect_on_frame(conn, &modules_of(f)->dispatch->scratch);
 }
 
 static void on_balanced_close(struct conn *conn, int why)
@@ -241,11 +240,15 @@ void hooks_stop(void *arg)
 {
     struct broker *b = arg;
     b->restarts = b->idles = false;
-    if (b->rescuing)
+    if (b->rescuing) {
         loop_stop(b->loop);
-    else
-        stop_begin(&b->stop, &(struct stop_parts){&b->front, b->clients, b->vip, b->registrar,
-                                                  b->group_address, b->messaging, b->removed});
+        return;
+    }
+    struct modules *m = &b->modules;
+    m->is_stopping = true;
+    stop_begin(&b->stop,
+               &(struct stop_parts){&m->f, m->go_polls, m->hold, m->member_copies, b->clients, b->vip,
+                                    m->registrar, b->group_address, b->messaging, b->removed});
 }
 
 void hooks_drain_and_stop(void *arg)
@@ -254,7 +257,8 @@ void hooks_drain_and_stop(void *arg)
     if (b->rescuing || b->stop.begun)
         hooks_stop(b);
     else
-        drained_stop_begin(&b->drained_stop, &b->front);
+        drained_stop_begin(&b->drained_stop, &b->modules.f, b->modules.audit, b->modules.replica_drain,
+                           b->modules.raft_status);
 }
 
 /* A snapshot is to take the place of log and state, or the state is to be made anew. */
@@ -277,7 +281,7 @@ static void on_removed(void *arg, dl_peer_t says)
              "new id",
              "self=n%u says=n%u", b->id.self - 1, says - 1);
     b->removed = true;
-    gate_stop(b->front.gate); /* no leader will speak to us again: nobody is to wait for one */
+    gate_stop(b->modules.f.gate); /* no leader will speak to us again: nobody is to wait for one */
     hooks_stop(b);
     b->idles = !b->settings->exit_when_removed && !b->drained_stop.front;
 }

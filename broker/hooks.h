@@ -7,10 +7,10 @@
 
 #include "broker/async_flush.h"
 #include "broker/boot_line.h"
-#include "broker/context/context.h"
 #include "broker/drained_stop.h"
 #include "broker/identity.h"
 #include "broker/monitor/health.h"
+#include "broker/process/modules.h"
 #include "broker/registration/register.h"
 #include "broker/rejoining.h"
 #include "broker/repair/repair.h"
@@ -39,31 +39,21 @@ struct broker {
     struct dl_peers *peers;
     struct dl_transport transport;
     struct dl_node *node;
-    struct front front;
-    bool front_made;
-    struct registrar *registrar;
-    struct routing *routing;
-    struct introducer *introducer;
-    struct health *health;
+    struct modules modules;
     struct listener *clients, *vip;
     struct messaging *messaging;         /* NULL: grpcServerPort is not set */
     struct group_address *group_address; /* NULL: the group has none */
     struct tls *tls;                     /* of all ports for clients; NULL: disabled */
     struct credentials *credentials;     /* of our calls to nameservers and other groups; NULL: plain */
     struct timer wake, checkpoint_timer;
-    struct repair repair;
     struct rejoining rejoining;
     struct supersession supersession;
-    struct sites *sites;
     bool rescuing; /* store or state cannot be opened: nothing above them is built */
     bool removed;  /* from its group */
     struct stop stop;
     struct drained_stop drained_stop;
     struct boot_line boot_line;
     struct copies copies;
-    struct archive *archive; /* It is NULL without archiveUrl. */
-    struct mirrors *mirrors;
-    struct first_admin *first_admin;
     struct acl_files *acl_files; /* NULL: none are read */
     bool restarts, idles;        /* when the loop has stopped; neither: the process ends */
     struct identity id;
@@ -77,7 +67,7 @@ void hooks_init(struct broker *b);
 void hooks_for_store(struct broker *b, struct dl_store_opts *opts);
 void hooks_for_node(struct broker *b, struct dl_node_opts *opts);
 struct dl_transport_hooks hooks_for_transport(struct broker *b);
-extern const struct conn_ops hooks_for_clients; /* the user of such a connection is the front */
+extern const struct conn_ops hooks_for_clients; /* the user of such a connection is modules.f */
 /* The same for ports behind a load balancer, whose connections a stop ends with disconnect_all. */
 extern const struct conn_ops hooks_for_balanced_clients;
 

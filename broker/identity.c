@@ -14,19 +14,19 @@
 #include "common/base/log.h"
 #include "routes/routes.h"
 
-static void set_address(struct front *f)
+static void set_address(struct front *f, struct identity *id)
 {
     struct own_address own;
     uint16_t port = (uint16_t)f->settings->listen_port;
     own_address_find(f->settings, &own);
     f->store_host = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = own.v4};
-    f->own_ip = own.v4;
+    id->own_ip = own.v4;
     addr_join(own.host, port, f->address, sizeof f->address);
 }
 
 /* Clients look a message up at the address in its id, so that address should outlive this replica. An id has room for
  * IPv4 only. */
-static int use_group_address(struct front *f, struct err *err)
+static int use_group_address(struct front *f, const struct identity *id, struct err *err)
 {
     const struct settings *s = f->settings;
     struct routes_registration names = {.cluster = str_of(s->cluster_name),
@@ -43,7 +43,7 @@ static int use_group_address(struct front *f, struct err *err)
     char as_own[sizeof f->address];
     addr_join(host, (uint16_t)s->listen_port, as_own, sizeof as_own);
     bool is_own_host =
-        strcmp(as_own, f->address) == 0 || (is_v4 && ip.v4.sin_addr.s_addr == f->own_ip.s_addr);
+        strcmp(as_own, f->address) == 0 || (is_v4 && ip.v4.sin_addr.s_addr == id->own_ip.s_addr);
     if (is_own_host && (port == s->listen_port || s->group_address_mode == GROUP_ADDRESS_FLOATING))
         return err_set(err, ERR_INVALID, "groupAddress: %s is this replica's own address (brokerIP1)",
                        s->group_address);
@@ -57,11 +57,11 @@ static bool is_named_by_settings(const struct conf *conf)
     return conf_given(conf, "brokerName").len > 0 || ((const struct settings *)conf->settings)->dev;
 }
 
-int identity_read(struct front *f, struct identity *id, struct err *err)
+int identity_read(struct front *f, struct conf *conf, struct identity *id, struct err *err)
 {
     struct settings_peer peers[DL_PEERS_MAX];
     int rc = settings_group(f->settings, peers, &id->first.count, &id->self, &id->preferred, err);
-    rc = rc != 0 ? rc : zones_complete(f->conf, err);
+    rc = rc != 0 ? rc : zones_complete(conf, err);
     if (rc != 0)
         return rc;
     for (uint32_t i = 0; i < id->first.count; i++) {
@@ -70,15 +70,15 @@ int identity_read(struct front *f, struct identity *id, struct err *err)
         memcpy(id->first.address[i].host, peers[i].host, strlen(peers[i].host));
         id->first.address[i].port = peers[i].port;
     }
-    set_address(f);
+    set_address(f, id);
     id->first.mark = register_first_mark(f, id->first.count);
-    rc = f->settings->group_address ? use_group_address(f, err) : 0;
+    rc = f->settings->group_address ? use_group_address(f, id, err) : 0;
     if (rc == 0 && f->settings->advertised_address)
-        rc = advertised_set(f, str_of(f->settings->advertised_address), err);
-    rc = rc != 0 ? rc : settings_name_broker(f->conf, err);
+        rc = advertised_set(f, conf, str_of(f->settings->advertised_address), err);
+    rc = rc != 0 ? rc : settings_name_broker(conf, err);
     char noted[NOTE_MAX_BYTES];
-    if (rc == 0 && !is_named_by_settings(f->conf) && name_note_read(f->settings->store_dir, noted))
-        conf_replace(f->conf, "brokerName", str_of(noted));
+    if (rc == 0 && !is_named_by_settings(conf) && name_note_read(f->settings->store_dir, noted))
+        conf_replace(conf, "brokerName", str_of(noted));
     return rc;
 }
 

@@ -1,7 +1,7 @@
 # The files that every send passes. mqbroker gets them optimized across each other, which saves a tenth of a send's
 # instructions. Doing that for all its files would gain little more, and make each link take over a minute.
 SEND_PATH := $(call sources,broker/request broker/produce broker/state/base) \
-  $(addprefix broker/,hooks.c front/front.c quota/throttle.c remoting/handle_send.c retention/disk_space.c \
+  $(addprefix broker/,hooks.c process/intake.c process/modules.c quota/throttle.c remoting/handle_send.c retention/disk_space.c \
     retention/retention.c service/admission.c service/create.c service/level.c) \
   $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c tables/age.c tables/append.c \
     tables/repeats.c tables/topics.c tables/traffic.c) \

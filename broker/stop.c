@@ -74,7 +74,7 @@ static void take_no_more_requests(struct stop *s)
 {
     const struct stop_parts *parts = &s->parts;
     uint64_t now_ms = loop_now_ms(parts->front->loop);
-    if (go_polls_stop(parts->front->go_polls))
+    if (go_polls_stop(parts->go_polls))
         s->read_until_ms = now_ms + GO_PULL_MS;
     if (now_ms < s->read_until_ms)
         return;
@@ -84,7 +84,7 @@ static void take_no_more_requests(struct stop *s)
     if (parts->vip)
         listener_pause(parts->vip);
     messaging_drain(parts->messaging);
-    hold_end_all(parts->front->hold);
+    hold_end_all(parts->hold);
     gate_end_pulls(parts->front->gate);
 }
 
@@ -139,7 +139,7 @@ void stop_begin(struct stop *s, const struct stop_parts *parts)
     s->begun = true;
     s->parts = *parts;
     LOG_INFO("stopping", "serving=%d", gate_role(f->gate)->serving);
-    member_copies_stop(f->member_copies);
+    member_copies_stop(parts->member_copies);
     group_address_leave(parts->group_address);
     if (!parts->group_address || parts->removed)
         take_no_more_requests(s);

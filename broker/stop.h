@@ -18,6 +18,9 @@
 
 struct stop_parts {
     struct front *front;
+    struct go_polls *go_polls;
+    struct hold *hold;
+    struct member_copies *member_copies;
     struct listener *clients, *vip; /* vip: NULL when there is none */
     struct registrar *registrar;
     struct group_address *group_address; /* NULL: the group has none */

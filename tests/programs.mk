@@ -28,11 +28,15 @@ $(TEST_FIXTURES): | $(PROTO_HEADERS)
 # A unit test is linked with its room and those below, nothing else. Its own code is not optimized, which compiles
 # up to five times faster.
 $(B)/obj/tests/unit/%.o: EXTRA_CFLAGS := -O0 -U_FORTIFY_SOURCE
+# The exception are tests on the broker's rig, which starts modules from the table. Its functions replace dledger's.
+RIG_TESTS := $(if $(wildcard tests/unit/broker),$(shell grep -rlE --include='test_*.c' --exclude-dir=state \
+  '^.include "tests/.*/(rig|(backlog|clocked|consume|copies|gateway|lite|pop)_rig|clocked_pops|lite_requests).h' tests/unit/broker))
+$(RIG_TESTS:%.c=$(B)/%): private ALL_LDFLAGS += -Wl,-z,muldefs
 define unit_tests
 UNIT_TESTS_$1 := $(patsubst %.c,$(B)/%,$(wildcard $($1_DIRS:%=tests/unit/%/test_*.c)))
 UNIT_TESTS += $$(UNIT_TESTS_$1)
 $(foreach t,$(patsubst %.c,%,$(wildcard $($1_DIRS:%=tests/unit/%/test_*.c))),
-$(call program,$t,$(B)/obj/$t.o,fixtures $(call with_below,$1)))
+$(call program,$t,$(B)/obj/$t.o,fixtures $(call with_below,$(if $(filter $t.c,$(RIG_TESTS)),broker,$1))))
 endef
 UNIT_TESTS :=
 $(foreach r,$(ROOMS),$(eval $(call unit_tests,$r)))

@@ -32,6 +32,8 @@ struct port {
 
 struct group_address {
     struct front *f;
+    struct address_clients *address_clients;
+    struct go_polls *go_polls;
     enum group_address_mode mode;
     const struct conn_ops *ops;
     struct conn_limits limits;
@@ -157,8 +159,8 @@ static void move_floating_ip(struct group_address *g, uint64_t now_ms)
     if (role->serving) {
         g->release_ms = 0;
         g->holding = true;
-        floating_ip_hold(g->floating, role->term, g->f->address_clients);
-        g->f->address_clients = NULL;
+        floating_ip_hold(g->floating, role->term, g->address_clients->list);
+        g->address_clients->list = NULL;
         publish_clients(g, now_ms);
         return;
     }
@@ -168,7 +170,7 @@ static void move_floating_ip(struct group_address *g, uint64_t now_ms)
     bool has_successor = role->leader != DL_NOBODY && role->leader != g->f->self;
     uint64_t due_ms = now_ms + (has_successor ? SUCCESSOR_MS : NO_LEADER_MS);
     if (g->release_ms == 0) /* The reset of their connection would not end them. */
-        (void)go_polls_end_own(g->f->go_polls);
+        (void)go_polls_end_own(g->go_polls);
     if (g->release_ms == 0 || due_ms < g->release_ms)
         g->release_ms = due_ms;
     if (now_ms < g->release_ms)
@@ -302,13 +304,16 @@ static int open_mode(struct group_address *g, struct err *err)
                : floating_ip_new(g->f->loop, host, s->group_interface, on_announced, g, &g->floating, err);
 }
 
-int group_address_open(struct front *f, const struct conn_ops *ops, const struct conn_limits *limits,
+int group_address_open(struct front *f, struct address_clients *address_clients, struct go_polls *go_polls,
+                       const struct conn_ops *ops, const struct conn_limits *limits,
                        struct group_address **out, struct err *err)
 {
     if (!f->settings->group_address)
         return 0;
     struct group_address *g = mem_new(1, sizeof *g);
     *g = (struct group_address){.f = f,
+                                .address_clients = address_clients,
+                                .go_polls = go_polls,
                                 .mode = (enum group_address_mode)f->settings->group_address_mode,
                                 .ops = ops,
                                 .limits = *limits,

@@ -17,10 +17,13 @@
 #include "common/protocol/broker_ids.h"
 
 struct group_address;
+struct address_clients;
+struct go_polls;
 
 /* Connections get `ops`, `limits`, and the front as their user. The errors name the setting and the cause; *out is to
  * be closed and freed after them, too. */
-int group_address_open(struct front *f, const struct conn_ops *ops, const struct conn_limits *limits,
+int group_address_open(struct front *f, struct address_clients *address_clients, struct go_polls *go_polls,
+                       const struct conn_ops *ops, const struct conn_limits *limits,
                        struct group_address **out, struct err *err) MUSTCHECK;
 /* Closes its connections, and takes a floating address off the machine. Run the loop once before group_address_free. */
 void group_address_close(struct group_address *g);

@@ -127,7 +127,7 @@ void appender_look(struct appender *p)
     uint64_t waiting = state_place(f->state).end - p->next;
     uint64_t interval_ms =
         MIN((uint64_t)a->settings->interval_ms, a->shortest_retention_ms / STRETCHES_PER_RETENTION);
-    bool is_needed = waiting >= object_bytes || retention_wanted(f->retention) > p->next;
+    bool is_needed = waiting >= object_bytes || retention_wanted(a->retention) > p->next;
     if (p->generation != a->generation || p->count >= a->settings->uploads || waiting == 0 ||
         (!is_needed && now_ms < p->last_ms + interval_ms))
         return;

@@ -107,9 +107,8 @@ static uint64_t second_writer(const struct archive_context *a)
     return gate_role(a->f->gate)->serving ? archive_second_writer(a) : 0;
 }
 
-static bool holds_log(void *arg)
+bool archive_holds_log(const struct archive *archive)
 {
-    const struct archive *archive = arg;
     return archive->context.generation == 0 ||
            archive->context.writer.term != gate_role(archive->context.f->gate)->term ||
            archive_scrubber_holds_log(archive->scrubber);
@@ -207,9 +206,8 @@ static void put_id(struct jw *w, const char *key, uint64_t id)
     jw_put_cstr(w, key, id != 0 ? text : "");
 }
 
-static void put_info(void *arg, struct jw *w)
+void archive_put_info(const struct archive *archive, struct jw *w)
 {
-    const struct archive *archive = arg;
     const struct archive_context *a = &archive->context;
     const struct archive_state *state = state_archive(a->f->state);
     jw_put_cstr(w, "archiveUrl", a->settings->url);
@@ -338,9 +336,6 @@ static void start(struct archive *archive, struct front *f, struct maker *maker)
     archive->snapshots = snapshots_new(a, maker, archive->shipper, archive->scrubber);
     archive->appender.publisher = &archive->publisher;
     archive->cleaner = cleaner_new(&archive->publisher);
-    f->put_archive_info = put_info;
-    f->archive_holds_log = holds_log;
-    f->archive_arg = archive;
     timer_init(&a->look, f->loop, look, archive);
     archive_wake(a);
 }
@@ -352,8 +347,8 @@ static void close_store(struct archive *archive)
     free(archive);
 }
 
-int archive_open(struct front *f, const char *group, struct maker *maker, struct archive **out,
-                 struct err *err)
+int archive_open(struct front *f, struct retention *retention, const char *group, struct maker *maker,
+                 struct archive **out, struct err *err)
 {
     const struct archive_settings *settings = &f->settings->archive;
     struct object_store *store;
@@ -364,8 +359,11 @@ int archive_open(struct front *f, const char *group, struct maker *maker, struct
         return check_without_url(f, err);
     struct archive *archive = mem_new(1, sizeof *archive);
     archive->store = store;
-    archive->context = (struct archive_context){
-        .f = f, .settings = settings, .group = group, .vault = vault_new(store, group, settings->key_file)};
+    archive->context = (struct archive_context){.f = f,
+                                                .retention = retention,
+                                                .settings = settings,
+                                                .group = group,
+                                                .vault = vault_new(store, group, settings->key_file)};
     rc = probe(archive, err);
     if (rc != 0) {
         close_store(archive);

@@ -98,7 +98,7 @@ static void on_surveyed(void *arg, const struct unread_result *found)
 static bool is_outdated(const struct change *change)
 {
     const struct cleaner *c = (const struct cleaner *)change;
-    struct expiry expiry = retention_expiry(c->a->f->retention);
+    struct expiry expiry = retention_expiry(c->a->retention);
     for (uint32_t i = 0; i < c->census.topics.count; i++) {
         const struct live_topic *topic = rows_at(&c->census.topics, i);
         const struct topic *t = rewrite_expires(&c->rewrite, topic)
@@ -140,7 +140,7 @@ static void end_rewrite(struct change *change, bool is_published)
     if (is_published && r->kind == REWRITE_COMPACT)
         c->compaction.next = r->contents.to;
     if (is_published && c->cuts)
-        retention_note_expired(c->a->f->retention, &c->lost);
+        retention_note_expired(c->a->retention, &c->lost);
     cuts_free(&c->cuts);
     change_contents_release(&r->contents);
     rows_release(&r->inputs);
@@ -225,7 +225,7 @@ void cleaner_look(struct cleaner *c)
     c->is_busy = true;
     c->origin = c->a->origin;
     forget_damaged(c);
-    census_begin(&c->census, retention_expiry(c->a->f->retention), &c->damaged);
+    census_begin(&c->census, retention_expiry(c->a->retention), &c->damaged);
     pieces_start(c->a->f->pieces, &c->work);
 }
 

@@ -22,6 +22,7 @@ struct largest_topics {
 
 struct archive_context {
     const struct front *f;
+    struct retention *retention;
     const struct archive_settings *settings;
     const char *group;
     struct vault *vault;

@@ -178,8 +178,8 @@ static void cut_if_due(struct shipper *s, uint64_t now_ms)
         s->waiting_since_ms = clock_wall_ms();
         s->due_ms = now_ms + (uint64_t)s->a->settings->backup_interval_ms;
     }
-    bool is_due =
-        waiting >= SHIPPER_CHUNK_BYTES || now_ms >= s->due_ms || retention_wanted(f->retention) > s->cut.end;
+    bool is_due = waiting >= SHIPPER_CHUNK_BYTES || now_ms >= s->due_ms ||
+                  retention_wanted(s->a->retention) > s->cut.end;
     if (!is_due || s->chunk_count >= SHIPPER_UPLOADS)
         return;
     s->is_copying = true;
@@ -200,11 +200,11 @@ static void publish_if_due(struct shipper *s)
 {
     const struct front *f = s->a->f;
     const struct archive_head *head = &state_archive(f->state)->head;
-    uint64_t published = head->shipped.end, clock_ms = retention_expiry(f->retention).clock_ms;
+    uint64_t published = head->shipped.end, clock_ms = retention_expiry(s->a->retention).clock_ms;
     bool is_due =
         s->confirmed.end >= published + PROGRESS_BYTES ||
         (state_level(f->state) < LEVEL_RETENTION && clock_ms >= head->clock_ms + PROGRESS_INTERVAL_MS) ||
-        (s->confirmed.end > published && retention_wanted(f->retention) > published);
+        (s->confirmed.end > published && retention_wanted(s->a->retention) > published);
     if (!is_due || s->is_proposing)
         return;
     Ledgermq__Command__ArchiveProgress m = LEDGERMQ__COMMAND__ARCHIVE_PROGRESS__INIT;

@@ -245,7 +245,7 @@ static dl_index_t all_standbys_have(const struct front *f)
 static bool may_collect(const struct snapshots *s, uint64_t now_ms)
 {
     const struct front *f = s->a->f;
-    return now_ms >= s->collect_ms && !(f->is_unregistered && f->is_unregistered(f->register_arg));
+    return now_ms >= s->collect_ms && !front_ask(f, EVENT_IS_UNREGISTERED, NULL);
 }
 
 static bool borrow_inventory(struct snapshots *s)
@@ -256,7 +256,7 @@ static bool borrow_inventory(struct snapshots *s)
 
 static void start_collection(struct snapshots *s, uint64_t now_ms)
 {
-    struct expiry expiry = retention_expiry(s->a->f->retention);
+    struct expiry expiry = retention_expiry(s->a->retention);
     /* Restores choose their snapshot by wall-clock time, so one has to be old by both clocks. */
     uint64_t clock_ms = state_level(expiry.state) >= LEVEL_RETENTION ? clock_wall_ms() : expiry.wall_ms;
     s->collect_ms = now_ms + (expiry.is_agreed ? expiry.backup_ms / COLLECTIONS_PER_WINDOW : RETRY_MS);

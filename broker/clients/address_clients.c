@@ -22,15 +22,15 @@ void address_clients_publish(const struct front *f, const struct address_client 
 
 void address_clients_receive(struct request *req)
 {
-    struct front *f = req->user;
+    struct address_clients *known = req->user;
     struct str list = req->cmd->body;
-    buf_unref(f->address_clients);
+    buf_unref(known->list);
     bool fits = list.len > 0 && list.len <= ADDRESS_CLIENTS_MAX * sizeof(struct address_client);
-    f->address_clients = fits ? buf_copy(list.p, list.len) : NULL;
+    known->list = fits ? buf_copy(list.p, list.len) : NULL;
     reply_ok(&req->reply);
 }
 
-uint32_t address_clients_known(const struct front *f)
+uint32_t address_clients_known(const struct address_clients *known)
 {
-    return f->address_clients ? (uint32_t)(f->address_clients->len / sizeof(struct address_client)) : 0;
+    return known->list ? (uint32_t)(known->list->len / sizeof(struct address_client)) : 0;
 }

@@ -16,10 +16,14 @@ struct address_client {
     uint16_t client_port, broker_port;
 };
 
+struct address_clients {
+    struct buf *list; /* the last one that the leader has published, or NULL */
+};
+
 void address_clients_publish(const struct front *f, const struct address_client *list, uint32_t count);
-/* Handles ADDRESS_CLIENTS from the leader, and keeps the list in f->address_clients. */
+/* Handles ADDRESS_CLIENTS from the leader, and keeps the list in its module. */
 void address_clients_receive(struct request *req);
 /* Returns how many connections this replica would reset if it took the address now. */
-uint32_t address_clients_known(const struct front *f);
+uint32_t address_clients_known(const struct address_clients *known);
 
 #endif

@@ -37,7 +37,7 @@ static void on_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
 static void ask_next(struct round *r)
 {
     const struct front *f = r->f;
-    /* After front_stop we do not serve, and transport and members may be gone. */
+    /* After modules_stop we do not serve, and transport and members may be gone. */
     while (r->frame && gate_role(f->gate)->serving && r->next < 2 * f->members->count) {
         uint32_t slot = r->next % f->members->count;
         bool is_second_pass = r->next++ >= f->members->count;

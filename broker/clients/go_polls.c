@@ -54,6 +54,8 @@ struct go_connection {
 
 struct go_polls {
     const struct front *f;
+    struct peer_hints *peer_hints;
+    uint64_t seed;
     struct go_connection *connections;
     struct process_name *names; /* Several connections can have the same. */
     struct poll *polls;         /* The oldest comes first. */
@@ -69,7 +71,7 @@ struct go_polls {
 static void send_rows(void *arg)
 {
     struct go_polls *g = arg;
-    peer_hints_send(g->f->peer_hints, DL_NOBODY, GO_POLLS, buf_str(g->unsent.b));
+    peer_hints_send(g->peer_hints, DL_NOBODY, GO_POLLS, buf_str(g->unsent.b));
     bld_drop(&g->unsent);
     g->sent_ms = loop_now_ms(g->f->loop);
 }
@@ -136,7 +138,7 @@ static void put_poll(struct go_polls *g, const struct poll *poll)
 
 void go_polls_receive(struct request *req)
 {
-    const struct front *f = req->user;
+    struct go_polls *go_polls = req->user;
     for (struct rd r = rd_of(req->cmd->body.p, req->cmd->body.len); rd_left(&r) >= ROW_BYTES;) {
         struct poll p = {0};
         p.key.connection = rd_be64(&r);
@@ -145,9 +147,9 @@ void go_polls_receive(struct request *req)
         p.process = rd_be64(&r);
         p.opaque = (int32_t)rd_be32(&r);
         if (p.process == 0)
-            remove_key(f->go_polls, &p.key);
+            remove_key(go_polls, &p.key);
         else
-            put_poll(f->go_polls, &p);
+            put_poll(go_polls, &p);
     }
     reply_ok(&req->reply);
 }
@@ -278,7 +280,7 @@ bool go_polls_admit(struct go_polls *g, const struct request *req)
     hash = add_to_hash(hash, remoting_str(req->cmd, "topic"));
     hash = add_to_hash(hash, remoting_str(req->cmd, "queueId"));
     struct go_connection *c = connection_of(g, req);
-    struct poll p = {.key = {c->handle.id ^ g->f->seed, g->f->self, hash},
+    struct poll p = {.key = {c->handle.id ^ g->seed, g->f->self, hash},
                      .process = c->current.process,
                      .opaque = req->cmd->opaque,
                      .connection = c};
@@ -351,10 +353,12 @@ void go_polls_on_close(struct go_polls *g, uint64_t handle_id)
     free(c);
 }
 
-struct go_polls *go_polls_new(const struct front *f)
+struct go_polls *go_polls_new(const struct front *f, struct peer_hints *peer_hints, uint64_t seed)
 {
     struct go_polls *g = mem_new(1, sizeof *g);
     g->f = f;
+    g->peer_hints = peer_hints;
+    g->seed = seed;
     g->unsent = bld_of(HINT_MAX_BYTES);
     timer_init(&g->send, f->loop, send_rows, g);
     timer_init(&g->end, f->loop, end_lost_polls, g);

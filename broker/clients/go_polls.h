@@ -18,8 +18,9 @@
 #include "broker/context/context.h"
 
 struct json;
+struct peer_hints;
 
-struct go_polls *go_polls_new(const struct front *f);
+struct go_polls *go_polls_new(const struct front *f, struct peer_hints *peer_hints, uint64_t seed);
 void go_polls_free(struct go_polls *g);
 
 /* Learns from the body of a heartbeat which process is on its connection. */

@@ -47,6 +47,7 @@ struct copied_group {
 
 struct member_copies {
     const struct front *f;
+    struct peer_hints *peer_hints;
     struct copied_group *groups;
     struct subscriptions subscriptions;
     size_t bytes;
@@ -263,7 +264,7 @@ static bool read_row(struct rd *r, struct row *row)
 
 static void send_rows(const struct member_copies *m, dl_peer_t to, struct bld *rows)
 {
-    peer_hints_send(m->f->peer_hints, to, MEMBER_COPIES, buf_str(rows->b));
+    peer_hints_send(m->peer_hints, to, MEMBER_COPIES, buf_str(rows->b));
     bld_drop(rows);
 }
 
@@ -295,15 +296,15 @@ void member_copies_send_all(struct member_copies *m, dl_peer_t peer)
 
 void member_copies_receive(struct request *req)
 {
-    const struct front *f = req->user;
+    struct member_copies *member_copies = req->user;
     struct rd r = rd_of(req->cmd->body.p, req->cmd->body.len);
     for (struct row row; read_row(&r, &row);) {
         if (row.group.len == 0)
-            f->member_copies->has_inherited = true;
+            member_copies->has_inherited = true;
         else if (row.text.len > 0)
-            put_copy(f->member_copies, &row);
+            put_copy(member_copies, &row);
         else
-            note_leave(f->member_copies, &row);
+            note_leave(member_copies, &row);
     }
     reply_ok(&req->reply);
 }
@@ -511,10 +512,11 @@ void member_copies_add_to(struct member_copies *m, struct str group, struct clie
     }
 }
 
-struct member_copies *member_copies_new(const struct front *f)
+struct member_copies *member_copies_new(const struct front *f, struct peer_hints *peer_hints)
 {
     struct member_copies *m = mem_new(1, sizeof *m);
     m->f = f;
+    m->peer_hints = peer_hints;
     m->started_ms = loop_now_ms(f->loop);
     timer_init(&m->sweep, f->loop, sweep, m);
     timer_start(&m->sweep, SWEEP_MS);

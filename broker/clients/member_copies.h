@@ -15,7 +15,9 @@
 #include "broker/clients/clients.h"
 #include "broker/context/context.h"
 
-struct member_copies *member_copies_new(const struct front *f);
+struct peer_hints;
+
+struct member_copies *member_copies_new(const struct front *f, struct peer_hints *peer_hints);
 void member_copies_free(struct member_copies *m);
 
 /* Notes the heartbeat of a member of `g`. `subscriptions` is its subscriptionDataSet, and may be NULL. */

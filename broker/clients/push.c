@@ -84,14 +84,13 @@ void push_call(struct pushes *p, const struct client_handle *to, struct remoting
     HASH_ADD(hh, p->calls, opaque, sizeof c->opaque, c);
 }
 
-void pushes_on_response(const struct request *response)
+void pushes_on_response(struct pushes *pushes, const struct request *response)
 {
-    const struct front *f = response->user;
     const struct remoting_cmd *cmd = response->cmd;
     struct call *c;
-    HASH_FIND(hh, f->pushes->calls, &cmd->opaque, sizeof cmd->opaque, c);
+    HASH_FIND(hh, pushes->calls, &cmd->opaque, sizeof cmd->opaque, c);
     if (c && c->handle_id == response->handle.id) /* another client must not answer for this one */
-        finish(f->pushes, c, 0, cmd);
+        finish(pushes, c, 0, cmd);
 }
 
 void pushes_on_close(struct pushes *p, uint64_t handle_id)
@@ -111,10 +110,15 @@ struct pushes *pushes_new(const struct front *f)
     return p;
 }
 
-void pushes_free(struct pushes *p)
+void pushes_cancel(struct pushes *p)
 {
     while (p->calls)
         finish(p, p->calls, ERR_CLOSED, NULL);
+}
+
+void pushes_free(struct pushes *p)
+{
+    pushes_cancel(p);
     timer_release(&p->check);
     free(p);
 }

@@ -10,6 +10,8 @@
 struct pushes *pushes_new(const struct front *f);
 /* Calls without an answer end with ERR_CLOSED. */
 void pushes_free(struct pushes *p);
+/* Ends all open calls with ERR_CLOSED. Call it before the modules that have made them are freed. */
+void pushes_cancel(struct pushes *p);
 
 /* `out` as remoting_request has begun it; opaque and flags are filled in. `body` is copied. A client that has gone
  * is not told, and nobody hears of it. */
@@ -22,10 +24,10 @@ typedef void (*push_fn)(const struct front *f, void *ctx, int err, const struct 
 void push_call(struct pushes *p, const struct client_handle *to, struct remoting_out *out, struct str body,
                uint32_t timeout_ms, push_fn fn, void *ctx);
 
-/* ---- for front.c ---- */
+/* ---- for modules.def ---- */
 
 /* The on_response hook of struct dispatch. */
-void pushes_on_response(const struct request *response);
+void pushes_on_response(struct pushes *pushes, const struct request *response);
 void pushes_on_close(struct pushes *p, uint64_t handle_id);
 
 #endif

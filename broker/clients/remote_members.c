@@ -43,7 +43,7 @@ static void write_group(const struct front *f, const struct client_group *g, str
 
 void remote_members_answer(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct client_group *g =
         clients_group(f->clients, CLIENT_CONSUMER, remoting_str(req->cmd, "consumerGroup"));
     struct bld body = bld_of(ANSWER_MAX_BYTES);
@@ -59,6 +59,7 @@ void remote_members_answer(struct request *req)
 
 struct finding {
     const struct front *f;
+    const struct remote_members *remote_members;
     char group[GROUP_NAME_MAX + 1];
     struct clients *remote;
     remote_members_fn fn;
@@ -100,7 +101,8 @@ static bool on_answer(void *ctx, const struct remoting_cmd *answer)
 {
     struct finding *n = ctx;
     if (!answer) {
-        member_copies_add_to(n->f->member_copies, str_of(n->group), n->remote, NO_CONNECTION + n->f->self);
+        member_copies_add_to(n->remote_members->member_copies, str_of(n->group), n->remote,
+                             NO_CONNECTION + n->f->self);
         clients_settle(n->remote);
         n->fn(n->ctx, n->remote);
         free(n);
@@ -114,19 +116,25 @@ static bool on_answer(void *ctx, const struct remoting_cmd *answer)
     return true;
 }
 
-bool remote_members_are_likely(const struct front *f, struct str group)
+bool remote_members_are_likely(const struct remote_members *remote_members, struct str group)
 {
-    if (member_copies_have_more(f->member_copies, group))
+    if (member_copies_have_more(remote_members->member_copies, group))
         return true;
-    const struct client_group *here = clients_group(f->clients, CLIENT_CONSUMER, group);
-    return f->settings->group_address && (!here || clock_wall_ms() - f->started_ms < UNKNOWN_TO_CLIENTS_MS);
+    const struct client_group *here = clients_group(remote_members->f->clients, CLIENT_CONSUMER, group);
+    return remote_members->f->settings->group_address &&
+           (!here || clock_wall_ms() - remote_members->f->started_ms < UNKNOWN_TO_CLIENTS_MS);
 }
 
-void remote_members_find(const struct front *f, struct str group, remote_members_fn fn, void *ctx)
+void remote_members_find(const struct remote_members *remote_members, struct str group, remote_members_fn fn,
+                         void *ctx)
 {
+    const struct front *f = remote_members->f;
     struct finding *n = mem_new(1, sizeof *n);
-    *n = (struct finding){
-        .f = f, .remote = clients_new(f->loop, f->settings, f->state, f->pushes), .fn = fn, .ctx = ctx};
+    *n = (struct finding){.f = f,
+                          .remote_members = remote_members,
+                          .remote = clients_new(f->loop, f->settings, f->state, remote_members->pushes),
+                          .fn = fn,
+                          .ctx = ctx};
     (void)str_copy(group, n->group, sizeof n->group); /* too long: nobody has this name */
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, CONSUMERS_THERE, 0, false);

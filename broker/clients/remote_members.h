@@ -15,15 +15,23 @@
 #include "broker/clients/around.h"
 #include "broker/clients/clients.h"
 
+/* The module that asks. */
+struct remote_members {
+    const struct front *f;
+    struct member_copies *member_copies;
+    struct pushes *pushes;
+};
+
 /* Returns true if a member list without the remote members could make consumers drop their queues. A consumer that
  * connects to the group address sends a heartbeat to the replica that it reaches, and rebalances at once. */
-bool remote_members_are_likely(const struct front *f, struct str group);
+bool remote_members_are_likely(const struct remote_members *remote_members, struct str group);
 
 /* `remote` is a table of its own, to be freed with clients_free. It has the group if any member is not connected here,
  * and only those members. */
 typedef void (*remote_members_fn)(void *ctx, struct clients *remote);
 /* `fn` is called once, from within or later. */
-void remote_members_find(const struct front *f, struct str group, remote_members_fn fn, void *ctx);
+void remote_members_find(const struct remote_members *remote_members, struct str group, remote_members_fn fn,
+                         void *ctx);
 
 /* Send a request to a member of such a table, through its replica (handle_ask.c). `fn` gets the answer or NULL, and
  * returns false. */

@@ -22,6 +22,7 @@ struct report {
 
 struct remote_subscriptions {
     const struct front *f;
+    const struct remote_members *remote_members;
     struct report *reports;
     uint32_t waiting;
 };
@@ -53,7 +54,7 @@ static struct report *report_new(struct remote_subscriptions *h, struct str grou
     ENSURE(str_copy(group, r->group, sizeof r->group));
     timer_init(&r->expiry, h->f->loop, report_free, r);
     HASH_ADD_KEYPTR(hh, h->reports, r->group, group.len, r);
-    remote_members_find(h->f, group, on_found, r);
+    remote_members_find(h->remote_members, group, on_found, r);
     return r;
 }
 
@@ -77,10 +78,12 @@ int remote_subscriptions_find(struct remote_subscriptions *h, const struct reque
     return ERR_AGAIN;
 }
 
-struct remote_subscriptions *remote_subscriptions_new(const struct front *f)
+struct remote_subscriptions *remote_subscriptions_new(const struct front *f,
+                                                      const struct remote_members *remote_members)
 {
     struct remote_subscriptions *h = mem_new(1, sizeof *h);
     h->f = f;
+    h->remote_members = remote_members;
     return h;
 }
 

@@ -9,10 +9,13 @@
 #include "broker/clients/clients.h"
 #include "broker/context/context.h"
 
+struct remote_members;
+
 /* No subscription that a heartbeat has told has this edition: a pull that waits is made anew when one has come. */
 #define REMOTE_EDITION UINT64_MAX
 
-struct remote_subscriptions *remote_subscriptions_new(const struct front *f);
+struct remote_subscriptions *remote_subscriptions_new(const struct front *f,
+                                                      const struct remote_members *remote_members);
 /* The transport has called back for the last time. */
 void remote_subscriptions_free(struct remote_subscriptions *h);
 

@@ -26,6 +26,7 @@ struct query {
 
 struct subscription_queries {
     const struct front *f;
+    struct pushes *pushes;
     struct query *queries;
     uint32_t waiting;
 };
@@ -76,7 +77,7 @@ static void ask(struct query *q)
     remoting_put_str(&out, "consumerGroup", str_of(q->key.group));
     remoting_put_str(&out, "clientId", str_of(q->client_id));
     remoting_put_bool(&out, "jstackEnable", false);
-    push_call(q->all->f->pushes, &q->handle, &out, STR(""), SUBSCRIPTION_QUERY_TIMEOUT_MS, on_response, q);
+    push_call(q->all->pushes, &q->handle, &out, STR(""), SUBSCRIPTION_QUERY_TIMEOUT_MS, on_response, q);
 }
 
 bool subscription_query_start(struct subscription_queries *all, const struct request *pull,
@@ -116,10 +117,11 @@ bool subscription_query_start(struct subscription_queries *all, const struct req
     return true;
 }
 
-struct subscription_queries *subscription_queries_new(const struct front *f)
+struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes)
 {
     struct subscription_queries *all = mem_new(1, sizeof *all);
     all->f = f;
+    all->pushes = pushes;
     return all;
 }
 

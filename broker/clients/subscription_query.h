@@ -11,10 +11,12 @@
 #include "broker/clients/clients.h"
 #include "broker/context/context.h"
 
+struct pushes;
+
 /* A pull waits this long for the consumer's response. */
 #define SUBSCRIPTION_QUERY_TIMEOUT_MS 1000u
 
-struct subscription_queries *subscription_queries_new(const struct front *f);
+struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes);
 /* Call it after pushes_free, which ends the open queries. */
 void subscription_queries_free(struct subscription_queries *all);
 

@@ -58,14 +58,13 @@ static uint64_t now_ms(const struct cluster *c)
 
 static bool is_active(const struct front *f)
 {
-    /* A front without the nameserver callback has no network. */
-    return !f->stopped && f->nameserver && membership_obstacle(f) == NULL;
+    return !f->stopped && !f->settings->isolated && membership_obstacle(f) == NULL;
 }
 
 /* Without a nameserver, a broker can name only the groups that it has met before. */
 static bool can_find_others(const struct front *f)
 {
-    return state_catalogue(f->state) || f->nameserver(f->register_arg);
+    return state_catalogue(f->state) || front_nameserver(f);
 }
 
 /* ---- holding requests back ---- */
@@ -236,7 +235,7 @@ static void on_tick(void *arg)
     }
     id_chooser_look(c->chooser, c->has_searched);
     if (!is_active(f) || !gate_can_write(f->gate) ||
-        (now_ms(c) < c->nameserver_due_ms && !f->nameserver(f->register_arg)))
+        (now_ms(c) < c->nameserver_due_ms && !front_nameserver(f)))
         return;
     if (!c->is_in_round)
         peers_confirm_history(c->peers);
@@ -255,7 +254,7 @@ static void on_tick(void *arg)
 
 void cluster_on_change(struct cluster *c)
 {
-    if (c->f->stopped || !c->f->nameserver)
+    if (c->f->stopped || c->f->settings->isolated)
         return;
     const struct catalogue *copy = state_catalogue(c->f->state);
     bool may_search = !c->has_searched && !c->is_in_round && is_active(c->f) && gate_can_write(c->f->gate);
@@ -313,15 +312,15 @@ struct difference_counter *cluster_difference_counter(const struct cluster *c)
 
 /* ---- lifecycle ---- */
 
-struct cluster *cluster_new(const struct front *f)
+struct cluster *cluster_new(const struct front *f, struct route_lookup *route_lookup)
 {
     struct cluster *c = mem_new(1, sizeof *c);
     struct buf *nameservers = settings_nameservers(f->settings);
     c->f = c->contact.f = f;
-    c->peers = peers_new(f, &c->contact);
+    c->peers = peers_new(f, route_lookup, &c->contact);
     c->topic_sync = topic_sync_new(f, c->peers, &c->contact);
     c->counter = difference_counter_new(f);
-    c->chooser = id_chooser_new(f, c->peers);
+    c->chooser = id_chooser_new(f, route_lookup, c->peers);
     c->changes.first = c->changes.cursor = rng_entropy() >> 1;
     c->has_searched = nameservers->data[0] == '\0';
     c->nameserver_due_ms = c->has_searched ? 0 : now_ms(c) + NAMESERVER_MS;
@@ -329,7 +328,7 @@ struct cluster *cluster_new(const struct front *f)
     buf_unref(nameservers);
     timer_init(&c->tick, f->loop, on_tick, c);
     timer_init(&c->push_timer, f->loop, on_push_timer, c);
-    if (f->nameserver)
+    if (!f->settings->isolated)
         timer_start(&c->tick, 0);
     return c;
 }

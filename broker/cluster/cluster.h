@@ -14,7 +14,9 @@
 
 #include "broker/context/context.h"
 
-struct cluster *cluster_new(const struct front *f);
+struct route_lookup;
+
+struct cluster *cluster_new(const struct front *f, struct route_lookup *route_lookup);
 void cluster_stop(struct cluster *c);
 void cluster_free(struct cluster *c);
 
@@ -24,7 +26,7 @@ void cluster_on_change(struct cluster *c);
 void cluster_request_round(struct cluster *c);
 
 /* Fetches what the running members have, or has them fetch what we have. `done` is NULL or called once, perhaps
- * inside this call and perhaps after front_stop. A group that has no catalogue does nothing. */
+ * inside this call and perhaps after modules_stop. A group that has no catalogue does nothing. */
 void cluster_pull(struct cluster *c, void (*done)(void *arg), void *arg);
 void cluster_push(struct cluster *c, void (*done)(void *arg), void *arg);
 /* What the leader knows of the other groups (peers.h). */

@@ -30,11 +30,11 @@ static void respond(const struct front *f, const struct reply_to *to, uint64_t n
     identity_release(&claim);
 }
 
-static void send_digests(const struct request *req, const Request *request)
+static void send_digests(struct cluster *cluster, const struct request *req, const Request *request)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct catalogue *copy = state_catalogue(f->state);
-    struct shard_changes *changes = cluster_changes(f->cluster);
+    struct shard_changes *changes = cluster_changes(cluster);
     uint64_t digests[CATALOGUE_SHARDS];
     uint32_t ids[CATALOGUE_SHARDS];
     uint32_t count = pages_list_changes(changes, copy, membership_shards(f), request->cursor, ids);
@@ -50,7 +50,7 @@ static void send_digests(const struct request *req, const Request *request)
 
 static void send_deltas(const struct request *req, const Request *request)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct page_shards page = {request->shard_ids, request->n_shard_ids};
     struct rd summaries = rd_of(request->summaries.data, request->summaries.len);
     struct bld deltas = bld_of(SHARD_BYTES_MAX);
@@ -76,9 +76,10 @@ struct news {
 static void on_pulled(void *arg)
 {
     struct news *news = arg;
+    struct cluster *cluster = news->request->user;
     struct pending *p = news->request;
-    const struct front *f = p->user;
-    const struct peer_status *peer = peers_status(cluster_peers(f->cluster), news->from);
+    const struct front *f = p->context;
+    const struct peer_status *peer = peers_status(cluster_peers(cluster), news->from);
     if (f->stopped || !gate_can_write(f->gate)) {
         gate_again(p);
     } else {
@@ -92,13 +93,12 @@ static void on_pulled(void *arg)
     free(news);
 }
 
-static void pull_news(const struct request *req, const Request *request)
+static void pull_news(struct cluster *cluster, const struct request *req, const Request *request)
 {
-    const struct front *f = req->user;
     struct news *news = mem_new(1, sizeof *news);
     *news = (struct news){.request = gate_keep(req), .nonce = request->nonce};
     ENSURE(str_copy(str_of(request->from), news->from, sizeof news->from));
-    peers_pull(cluster_peers(f->cluster), news->from, on_pulled, news);
+    peers_pull(cluster_peers(cluster), news->from, on_pulled, news);
 }
 
 static void on_prepared(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
@@ -130,14 +130,15 @@ static int check(const struct front *f, const Request *request, struct err *err)
     return 0;
 }
 
-static void serve(const struct request *req, const Request *request, const struct peer_verdict *verdict)
+static void serve(struct cluster *cluster, const struct request *req, const Request *request,
+                  const struct peer_verdict *verdict)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (relation_is_stranger(verdict->relation)) {
         identity_refuse(f, &req->reply, verdict->relation);
         return;
     }
-    peers_note_running(cluster_peers(f->cluster), request->from, request->has_reconnected);
+    peers_note_running(cluster_peers(cluster), request->from, request->has_reconnected);
     if (gate_is_full(f->gate, req->frame.len))
         gate_refuse_full(req->kept);
     else if (verdict->relation != RELATION_SAME_CLUSTER)
@@ -147,14 +148,15 @@ static void serve(const struct request *req, const Request *request, const struc
     else if (request->n_shard_ids > 0)
         send_deltas(req, request);
     else if (request->has_news && request->digest != membership_digest(f))
-        pull_news(req, request);
+        pull_news(cluster, req, request);
     else
-        send_digests(req, request);
+        send_digests(cluster, req, request);
 }
 
 void cluster_handle_exchange(struct request *req)
 {
-    const struct front *f = req->user;
+    struct cluster *cluster = req->user;
+    const struct front *f = req->context;
     struct err err;
     Request *request = NULL;
     if (membership_obstacle(f)) {
@@ -172,7 +174,7 @@ void cluster_handle_exchange(struct request *req)
     struct peer_verdict verdict;
     if (request && check(f, request, &err) == 0 &&
         identity_judge(f, request->from, request->claim, &verdict, &err) == 0)
-        serve(req, request, &verdict);
+        serve(cluster, req, request, &verdict);
     else
         reply_err(&req->reply, &err);
     ledgermq__command__catalogue_request__free_unpacked(request, NULL);

@@ -98,7 +98,7 @@ static bool authorizes(const struct front *f)
 /* The rights are those of the request that makes the change on one group. */
 static bool is_allowed(const struct request *req, struct str object, bool deletes)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct account *user = state_user(f->state, req->identity.user);
     enum object_kind kind = object_kind_of(object);
     struct need need = {kind == KIND_TOPIC ? RESOURCE_TOPIC : RESOURCE_GROUP, object_name(object),
@@ -112,7 +112,7 @@ static bool is_allowed(const struct request *req, struct str object, bool delete
 
 static bool is_field_allowed(const struct request *req, struct str object, struct str field)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (object_kind_of(object) != KIND_TOPIC || !field_is_of_consumer(field))
         return is_allowed(req, object, false);
     struct need cluster = {RESOURCE_CLUSTER, str_of(f->settings->cluster_name), ACTION_UPDATE, false};
@@ -173,6 +173,7 @@ static bool only_removes_members(const struct share *share)
 /* Returns why the catalogue cannot carry this change, or NULL. The text may be stored in `err`. */
 static const char *obstacle(const struct front *f, const struct share *share, struct err *err)
 {
+    struct cluster *cluster = share->request->user;
     if (membership_obstacle(f))
         return membership_obstacle(f);
     if (!membership_is_started(f))
@@ -181,7 +182,7 @@ static const char *obstacle(const struct front *f, const struct share *share, st
         if (object_shard(str_of(share->objects[i].name)) >= membership_shards(f))
             return "users and rules travel only between groups that enforce access control";
     /* A group that removes a member meanwhile becomes a stranger to those that still have it. */
-    if (peers_doubt_history(cluster_peers(f->cluster)) && !only_removes_members(share))
+    if (peers_doubt_history(cluster_peers(cluster)) && !only_removes_members(share))
         return "this broker group may be part of a drill, and has yet to meet the other members";
     if (may_share(f, str_of(share->user)))
         return NULL;
@@ -202,11 +203,12 @@ static const char *obstacle(const struct front *f, const struct share *share, st
 
 static void put_members(struct jw *w, const char *key, const struct share *share, bool has_it)
 {
-    const struct front *f = share->request->user;
+    struct cluster *cluster = share->request->user;
+    const struct front *f = share->request->context;
     const struct catalogue *c = state_catalogue(f->state);
     jw_put_array(w, key);
     for (const struct catalogue_member *m = c->members; m < c->members + c->member_count; m++) {
-        const struct peer_status *peer = peers_status(cluster_peers(f->cluster), m->name);
+        const struct peer_status *peer = peers_status(cluster_peers(cluster), m->name);
         if (has_it == (strcmp(m->name, c->self) == 0 || (peer && peer->pushed_writes > share->writes)))
             jw_cstr(w, m->name);
     }
@@ -229,25 +231,27 @@ static void on_pushed(void *arg)
 static void on_shared(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct share *share = arg;
-    const struct front *f = share->request->user;
+    struct cluster *cluster = share->request->user;
+    const struct front *f = share->request->context;
     (void)e;
     if (gate_reply_if_failed(&share->request->reply, err, r)) {
         finish(share);
         return;
     }
     share->writes = state_catalogue(f->state)->writes;
-    cluster_push(f->cluster, on_pushed, share);
+    cluster_push(cluster, on_pushed, share);
 }
 
 static void on_pulled(void *arg)
 {
     struct share *share = arg;
+    struct cluster *cluster = share->request->user;
     struct pending *p = share->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct err err;
     const char *why_not = obstacle(f, share, &err);
     if (!f->stopped)
-        peers_confirm_history(cluster_peers(f->cluster));
+        peers_confirm_history(cluster_peers(cluster));
     if (f->stopped || !gate_can_write(f->gate)) {
         gate_again(p);
         share_free(share);
@@ -261,10 +265,11 @@ static void on_pulled(void *arg)
 
 void cluster_handle_share(struct request *req)
 {
-    const struct front *f = req->user;
+    struct cluster *cluster = req->user;
+    const struct front *f = req->context;
     if (remoting_bool_or(req->cmd, "dryRun", false)) {
         share_preview_respond(req, membership_is_started(f) && may_share(f, req->identity.user),
-                              peers_doubt_history(cluster_peers(f->cluster)));
+                              peers_doubt_history(cluster_peers(cluster)));
         return;
     }
     if (gate_is_full(f->gate, req->frame.len)) {
@@ -286,5 +291,5 @@ void cluster_handle_share(struct request *req)
     }
     (void)str_copy(req->identity.user, share->user, sizeof share->user);
     share->request = gate_keep(req);
-    cluster_pull(f->cluster, on_pulled, share);
+    cluster_pull(cluster, on_pulled, share);
 }

@@ -38,7 +38,7 @@ static void write_member_status(void *arg, const struct member_status *s)
     jw_end_object(w);
 }
 
-static void reply_status(const struct front *f, const struct reply_to *to)
+static void reply_status(const struct front *f, struct cluster *cluster, const struct reply_to *to)
 {
     struct bld body = bld_of(RESPONSE_BYTES_MAX);
     struct jw w = jw_of(&body);
@@ -46,12 +46,12 @@ static void reply_status(const struct front *f, const struct reply_to *to)
     jw_put_cstr(&w, "cluster", f->settings->cluster_name);
     jw_put_cstr(&w, "name", f->settings->broker_name);
     jw_put_cstr(&w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
-    jw_put_bool(&w, "excluded", peers_exclude_us(cluster_peers(f->cluster)));
+    jw_put_bool(&w, "excluded", peers_exclude_us(cluster_peers(cluster)));
     jw_put_bool(&w, "unconfirmed", state_catalogue_is_unconfirmed(f->state));
     if (membership_obstacle(f))
         jw_put_cstr(&w, "obstacle", membership_obstacle(f));
     jw_put_array(&w, "groups");
-    member_status_visit(f, write_member_status, &w);
+    member_status_visit(f, cluster, write_member_status, &w);
     jw_end_array(&w);
     jw_end_object(&w);
     reply_body(to, &body);
@@ -60,31 +60,33 @@ static void reply_status(const struct front *f, const struct reply_to *to)
 static void on_pulled(void *arg)
 {
     struct pending *p = arg;
-    const struct front *f = p->user;
+    struct cluster *cluster = p->user;
+    const struct front *f = p->context;
     if (f->stopped || !gate_role(f->gate)->serving) {
         gate_again(p);
         return;
     }
-    reply_status(f, &p->reply);
+    reply_status(f, cluster, &p->reply);
     gate_end(p);
 }
 
 /* An operator who has checked an upgrade with doctor may rely on the groups knowing each other. */
-static void refresh(const struct front *f, struct pending *p)
+static void refresh(struct cluster *cluster, struct pending *p)
 {
-    peers_expect_upgrades(cluster_peers(f->cluster));
-    cluster_pull(f->cluster, on_pulled, p);
+    peers_expect_upgrades(cluster_peers(cluster));
+    cluster_pull(cluster, on_pulled, p);
 }
 
 void cluster_handle_status(struct request *req)
 {
-    const struct front *f = req->user;
+    struct cluster *cluster = req->user;
+    const struct front *f = req->context;
     if (!remoting_bool_or(req->cmd, "refresh", false))
-        reply_status(f, &req->reply);
+        reply_status(f, cluster, &req->reply);
     else if (gate_is_full(f->gate, req->frame.len))
         gate_refuse_full(req->kept);
     else
-        refresh(f, gate_keep(req));
+        refresh(cluster, gate_keep(req));
 }
 
 /* ---- the differences ---- */
@@ -98,7 +100,7 @@ struct page {
 /* The rights are those of the request that lists such objects. */
 static bool may_list(const struct request *req, struct str object)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (object_is_account(object)) {
         ENSURE(f->admission); /* An open group compares no accounts. */
         const struct account *user = state_user(f->state, req->identity.user);
@@ -120,7 +122,7 @@ static void add_difference(void *arg, const struct difference *d)
 
 void cluster_handle_differences(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct bld body = bld_of(RESPONSE_BYTES_MAX);
     struct page page = {.req = req, .w = jw_of(&body)};
     struct difference_scan scan = {.shard_count = membership_shards(f),

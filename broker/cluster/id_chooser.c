@@ -17,6 +17,7 @@
 
 struct id_chooser {
     const struct front *f;
+    struct route_lookup *route_lookup;
     const struct peers *peers;
     struct links *links; /* for the list of groups, which a group without a catalogue needs too */
     bool is_busy, lacks_answer;
@@ -76,7 +77,7 @@ static void on_list(void *arg, bool is_fresh)
     if (c->lacks_answer || c->f->stopped)
         c->is_busy = false;
     else
-        route_lookup_absent(c->f->route_lookup, on_absent, c);
+        route_lookup_absent(c->route_lookup, on_absent, c);
 }
 
 static bool has_nameservers(const struct front *f)
@@ -103,17 +104,20 @@ void id_chooser_look(struct id_chooser *c, bool has_searched)
     c->lacks_answer = false;
     if (relation_predates_ids(&own) || !has_nameservers(f)) {
         choose(c);
-    } else if (f->nameserver(f->register_arg) ||
-               membership_is_started(f)) { /* A broker may answer instead. */
+    } else if (front_nameserver(f) || membership_is_started(f)) { /* A broker may answer instead. */
         c->is_busy = true;
         links_refresh(c->links, 0, on_list, c);
     }
 }
 
-struct id_chooser *id_chooser_new(const struct front *f, const struct peers *peers)
+struct id_chooser *id_chooser_new(const struct front *f, struct route_lookup *route_lookup,
+                                  const struct peers *peers)
 {
     struct id_chooser *c = mem_new(1, sizeof *c);
-    *c = (struct id_chooser){.f = f, .peers = peers, .links = links_new(f, LINKS_TO_ANY)};
+    *c = (struct id_chooser){.f = f,
+                             .route_lookup = route_lookup,
+                             .peers = peers,
+                             .links = links_new(f, route_lookup, LINKS_TO_ANY)};
     return c;
 }
 

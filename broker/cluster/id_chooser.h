@@ -10,7 +10,10 @@
 
 #include "broker/cluster/peers.h"
 
-struct id_chooser *id_chooser_new(const struct front *f, const struct peers *peers);
+struct route_lookup;
+
+struct id_chooser *id_chooser_new(const struct front *f, struct route_lookup *route_lookup,
+                                  const struct peers *peers);
 void id_chooser_stop(struct id_chooser *c);
 /* The front's route lookups must have ended. */
 void id_chooser_free(struct id_chooser *c);

@@ -64,6 +64,7 @@ struct list_waiter {
 
 struct links {
     const struct front *f;
+    struct route_lookup *route_lookup;
     enum links_scope scope;
     struct link *by_name;
     struct timer timer;
@@ -162,7 +163,7 @@ static void ask_for_list(struct links *links)
         return;
     links->is_asking = true;
     links->asked_ms = loop_now_ms(links->f->loop);
-    route_lookup_cluster(links->f->route_lookup, on_list, links);
+    route_lookup_cluster(links->route_lookup, on_list, links);
 }
 
 void links_refresh(struct links *links, uint32_t max_age_ms, void (*done)(void *arg, bool is_fresh),
@@ -451,10 +452,11 @@ void links_call_sealed(struct links *links, const char *broker, struct remoting_
 
 /* ---- life ---- */
 
-struct links *links_new(const struct front *f, enum links_scope scope)
+struct links *links_new(const struct front *f, struct route_lookup *route_lookup, enum links_scope scope)
 {
     struct links *links = mem_new(1, sizeof *links);
     links->f = f;
+    links->route_lookup = route_lookup;
     links->scope = scope;
     timer_init(&links->timer, f->loop, on_timer, links);
     return links;

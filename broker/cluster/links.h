@@ -11,12 +11,14 @@
 #include "broker/context/context.h"
 #include "common/rpc/caller.h"
 
+struct route_lookup;
+
 enum links_scope {
     LINKS_TO_ANY,
     LINKS_TO_OWN_CLUSTER, /* A stranger (identity.h) is taken to be down. */
 };
 
-struct links *links_new(const struct front *f, enum links_scope scope);
+struct links *links_new(const struct front *f, struct route_lookup *route_lookup, enum links_scope scope);
 /* Ends all calls with ERR_CLOSED. Later ones end at once. */
 void links_stop(struct links *links);
 void links_free(struct links *links);

@@ -37,6 +37,7 @@ static void name_status(struct member_status *s, const struct peers *peers, cons
 
 struct visitor {
     const struct front *f;
+    struct cluster *cluster;
     const struct catalogue *copy;
     void (*visit)(void *arg, const struct member_status *s);
     void *arg;
@@ -46,23 +47,23 @@ struct visitor {
 static void visit_outsider(void *arg, const char *name)
 {
     const struct visitor *v = arg;
-    const struct peer_status *peer = peers_status(cluster_peers(v->f->cluster), name);
+    const struct peer_status *peer = peers_status(cluster_peers(v->cluster), name);
     if ((v->copy && catalogue_member(v->copy, str_of(name))) || !peer || !peer->has_answered ||
         peer->failure.code == 0 || peer->failure.code == ERR_UNSUPPORTED || peer->failure.code == ERR_AGAIN)
         return;
     struct member_status s = member_status_of(peer, false, loop_now_ms(v->f->loop));
-    name_status(&s, cluster_peers(v->f->cluster), name);
+    name_status(&s, cluster_peers(v->cluster), name);
     s.is_member = false;
     v->visit(v->arg, &s);
 }
 
-void member_status_visit(const struct front *f, void (*visit)(void *arg, const struct member_status *s),
-                         void *arg)
+void member_status_visit(const struct front *f, struct cluster *cluster,
+                         void (*visit)(void *arg, const struct member_status *s), void *arg)
 {
     if (membership_obstacle(f))
         return;
     const struct catalogue *copy = membership_is_started(f) ? state_catalogue(f->state) : NULL;
-    const struct peers *peers = cluster_peers(f->cluster);
+    const struct peers *peers = cluster_peers(cluster);
     for (uint32_t i = 0; copy && i < copy->member_count; i++) {
         const struct catalogue_member *m = &copy->members[i];
         struct member_status s = member_status_of(peers_status(peers, m->name),
@@ -72,5 +73,7 @@ void member_status_visit(const struct front *f, void (*visit)(void *arg, const s
             s.state = MEMBER_STATE_CURRENT;
         visit(arg, &s);
     }
-    peers_visit_listed(peers, visit_outsider, &(struct visitor){f, copy, visit, arg});
+    peers_visit_listed(
+        peers, visit_outsider,
+        &(struct visitor){.f = f, .cluster = cluster, .copy = copy, .visit = visit, .arg = arg});
 }

@@ -5,6 +5,8 @@
 #include "broker/cluster/peers.h"
 #include "common/protocol/catalogue_status.h"
 
+struct cluster;
+
 #define MEMBER_BEHIND_MS 30000u /* A copy may differ from ours for so long, while changes travel. */
 
 /* Its texts are lent. */
@@ -20,7 +22,7 @@ struct member_status {
 /* Judges a member. `peer` may be NULL. The result has no name. */
 struct member_status member_status_of(const struct peer_status *peer, bool is_retired, uint64_t now_ms);
 /* Visits all members, and the cluster's other groups that refuse to exchange with this one. */
-void member_status_visit(const struct front *f, void (*visit)(void *arg, const struct member_status *s),
-                         void *arg);
+void member_status_visit(const struct front *f, struct cluster *cluster,
+                         void (*visit)(void *arg, const struct member_status *s), void *arg);
 
 #endif

@@ -561,7 +561,7 @@ bool peers_may_have_newcomers(const struct peers *peers)
     const struct peer *p = peers->all;
     while (p && is_member(p))
         p = p->next;
-    return (p || !peers->knows_groups) && peers->f->nameserver(peers->f->register_arg);
+    return (p || !peers->knows_groups) && front_nameserver(peers->f);
 }
 
 /* Their last answers do not count, because they may have been upgraded since. One that hangs is not asked again. */
@@ -755,12 +755,13 @@ void peers_confirm_history(struct peers *peers)
 
 /* ---- lifecycle ---- */
 
-struct peers *peers_new(const struct front *f, const struct contact *contact)
+struct peers *peers_new(const struct front *f, struct route_lookup *route_lookup,
+                        const struct contact *contact)
 {
     struct peers *peers = mem_new(1, sizeof *peers);
     peers->f = f;
     peers->contact = contact;
-    peers->links = links_new(f, LINKS_TO_ANY);
+    peers->links = links_new(f, route_lookup, LINKS_TO_ANY);
     return peers;
 }
 

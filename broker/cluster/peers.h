@@ -10,6 +10,8 @@
 #include "broker/cluster/contact.h"
 #include "broker/cluster/identity.h"
 
+struct route_lookup;
+
 #define FIELD_SENDER_EPOCH "lmqEpoch" /* It names the sender's history (dledger/core/epoch.h). */
 
 struct peer_status {
@@ -26,7 +28,8 @@ struct peer_status {
     bool was_accepted; /* Its last claim was no stranger's. */
 };
 
-struct peers *peers_new(const struct front *f, const struct contact *contact);
+struct peers *peers_new(const struct front *f, struct route_lookup *route_lookup,
+                        const struct contact *contact);
 void peers_stop(struct peers *peers);
 void peers_free(struct peers *peers);
 

@@ -29,7 +29,7 @@ static void put_members(struct jw *w, const struct front *f, bool may_share, boo
 /* Accounts are never shown, since their fields include the password. */
 static int check_readable(const struct request *req, struct str object, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     enum object_kind kind = object_kind_of(object);
     if (!object_is_valid(object) || (kind != KIND_TOPIC && kind != KIND_GROUP && kind != KIND_QUOTA))
         return err_set(err, ERR_INVALID, "each name must be that of a topic, consumer group or quota");
@@ -57,7 +57,7 @@ static void write_fields(struct jw *w, const struct catalogue *c, struct str obj
 
 static int put_objects(struct jw *w, const struct request *req, struct str name, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct catalogue *c = state_catalogue(f->state);
     const struct catalogue_member *member = catalogue_member(c, name);
     if (!member)
@@ -82,7 +82,7 @@ static int put_objects(struct jw *w, const struct request *req, struct str name,
 
 void share_preview_respond(struct request *req, bool may_share, bool is_unconfirmed)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (membership_obstacle(f) || !membership_is_started(f)) {
         reply_code(&req->reply, RC_NOT_SUPPORTED, "this broker group shares no catalogue");
         return;

@@ -42,7 +42,7 @@ struct topic_sync {
 
 static bool can_exchange(const struct front *f)
 {
-    return !f->stopped && f->nameserver && !membership_obstacle(f);
+    return !f->stopped && !f->settings->isolated && !membership_obstacle(f);
 }
 
 static bool has_other_members(const struct front *f)
@@ -168,7 +168,7 @@ static void respond_when_registered(const struct front *f, struct waiter *w)
     if (f->stopped)
         respond(w);
     else
-        f->when_registered(f->register_arg, respond, w);
+        front_when_registered(f, respond, w);
 }
 
 static void end_push(void *arg)

@@ -51,6 +51,7 @@ struct settings {
     int64_t listen_port;
     char *advertised_address;
     bool dev;                 /* It is set by --dev, and has no row. */
+    bool isolated;            /* No setting: this broker has no sockets to other groups or to nameservers. */
     bool stands_in_for_proxy; /* It is set by --enable-proxy, and has no row. */
     bool fast_port;           /* listenPort - 2: what clients call the VIP channel */
     char *group_address, *group_advertised, *group_interface;

@@ -1,6 +1,7 @@
 /* failures.c - counts and logs failed deliveries, and keeps each queue's series in broker/stats/pulls.h. */
 #include "broker/consume/failures.h"
 
+#include "broker/consume/group_progress.h"
 #include "broker/context/counters.h"
 #include "broker/state/leases/leases.h"
 #include "broker/stats/flows.h"
@@ -26,8 +27,10 @@ static bool goes_on(const struct front *f, struct group_queue queue, const struc
            is_unfinished(f, queue, t, series->offset);
 }
 
-void failures_note(const struct front *f, struct group_queue queue, uint64_t offset, const char *why)
+void failures_note(const struct group_progress *group_progress, struct group_queue queue, uint64_t offset,
+                   const char *why)
 {
+    const struct front *f = group_progress->f;
     const struct topic *t = f->stopped ? NULL : state_topic_by_uid(f->state, queue.topic_uid);
     if (!t)
         return;
@@ -37,19 +40,20 @@ void failures_note(const struct front *f, struct group_queue queue, uint64_t off
                    t->name, (int32_t)queue.queue_id, (unsigned long long)offset, why);
     if (queue.queue_id >= t->queue_count)
         return;
-    struct failure_series *series = pulls_on_failure(f->pulls, queue);
+    struct failure_series *series = pulls_on_failure(group_progress->pulls, queue);
     if (!goes_on(f, queue, t, series))
         *series = (struct failure_series){.offset = offset, .first_wall_ms = clock_wall_ms()};
     series->count++;
     series->last_ms = loop_now_ms(f->loop);
-    flows_touch(f->flows, t->uid);
+    flows_touch(group_progress->flows, t->uid);
 }
 
-void failures_describe(const struct front *f, struct str group, const struct topic *t, struct place *p)
+void failures_describe(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                       struct place *p)
 {
     struct group_queue queue = {group, t->uid, (uint32_t)p->queue_id};
-    const struct failure_series *series = pulls_failures(f->pulls, queue);
-    if (!series || series->count < FAILURES_MIN || !goes_on(f, queue, t, series))
+    const struct failure_series *series = pulls_failures(group_progress->pulls, queue);
+    if (!series || series->count < FAILURES_MIN || !goes_on(group_progress->f, queue, t, series))
         return;
     p->failures = series->count;
     p->failing_ms = series->first_wall_ms;

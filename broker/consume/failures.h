@@ -11,12 +11,16 @@
 #include "broker/state/state.h"
 #include "broker/stats/pulls.h"
 
+struct group_progress;
+
 #define FAILURES_LITE_QUEUE \
     UINT32_MAX /* This queue id stands for a lite topic, which has no queue statistics. */
 
 /* Records that the message at this offset could not be given to the group. `why` is text of the broker's own. */
-void failures_note(const struct front *f, struct group_queue queue, uint64_t offset, const char *why);
+void failures_note(const struct group_progress *group_progress, struct group_queue queue, uint64_t offset,
+                   const char *why);
 /* Sets `failures` and `failing_ms` of a place whose queue id and offset are set. */
-void failures_describe(const struct front *f, struct str group, const struct topic *t, struct place *p);
+void failures_describe(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                       struct place *p);
 
 #endif

@@ -59,6 +59,7 @@ struct batch {
 
 struct gather {
     const struct front *f;
+    struct pulls *pulls;
     struct row *rows;
     TAILQ_HEAD(, row) next;
     uint32_t waiters;  /* at all rows and in the entry */
@@ -234,7 +235,7 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
     struct group_queue q = {group, state_topic(g->f->state, topic)->uid, queue_id};
     uint64_t known, now_ms = loop_now_ms(g->f->loop);
     if (gather_offset(g, group, topic, queue_id, &known) != 0 || known != offset)
-        lag_trend_note(pulls_on_move(g->f->pulls, q, now_ms), offset, max, now_ms,
+        lag_trend_note(pulls_on_move(g->pulls, q, now_ms), offset, max, now_ms,
                        (uint64_t)g->f->settings->slow_after_ms);
     struct row *row = row_get(g, group, q.topic_uid, queue_id);
     row->offset = offset;
@@ -296,10 +297,11 @@ void gather_on_not_serving(struct gather *g)
     }
 }
 
-struct gather *gather_new(const struct front *f)
+struct gather *gather_new(const struct front *f, struct pulls *pulls)
 {
     struct gather *g = mem_new(1, sizeof *g);
     g->f = f;
+    g->pulls = pulls;
     TAILQ_INIT(&g->next);
     timer_init(&g->timer, f->loop, on_timer, g);
     return g;

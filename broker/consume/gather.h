@@ -12,11 +12,13 @@
 #include "broker/context/context.h"
 #include "broker/state/state.h"
 
+struct pulls;
+
 /* A group without an offset reads a queue from its beginning while the first message is no older than this. Clients
  * learn of new topics and queues every 30 s, and later when no nameserver answers. */
 #define YOUNG_MS 600000u
 
-struct gather *gather_new(const struct front *f);
+struct gather *gather_new(const struct front *f, struct pulls *pulls);
 void gather_free(struct gather *g);
 
 /* What became of an offset. err 0: it is stored, or `refused` says why apply has not taken it (lent). ERR_*: as in

@@ -31,6 +31,7 @@ struct range {
 
 struct guard {
     const struct front *f;
+    struct gather *gather;
     struct range *ranges;
 };
 
@@ -74,7 +75,7 @@ static bool find(struct guard *g, const struct offset_name *q, struct guarded *o
 {
     const struct front *f = g->f;
     const struct reset_mark *mark = state_reset_mark(f->state, q->group, q->topic, q->queue_id);
-    if (!mark || gather_offset(f->gather, q->group, q->topic, q->queue_id, &out->committed) != 0)
+    if (!mark || gather_offset(g->gather, q->group, q->topic, q->queue_id, &out->committed) != 0)
         return false;
     out->time_is_up = mark->until_ms > 0 &&
                       (clock_wall_ms() >= mark->until_ms || state_clock_ms(f->state) >= mark->until_ms);
@@ -104,7 +105,7 @@ static bool passes_only_forgotten(const struct guard *g, const struct offset_nam
 static void begin(struct guard *g, const struct offset_name *q, const struct guarded *at)
 {
     if (!at->range->begun) /* This starts the mark's time. If it is lost, the consumer's first commit does. */
-        (void)gather_commit(g->f->gather, q->group, q->topic, q->queue_id, at->committed, NULL, NULL);
+        (void)gather_commit(g->gather, q->group, q->topic, q->queue_id, at->committed, NULL, NULL);
     at->range->begun = true;
 }
 
@@ -219,10 +220,11 @@ bool guard_holds_skipped(struct guard *g, const struct offset_name *q, dl_index_
            loop_now_ms(g->f->loop) < at.range->behind_ms + COMMIT_PERIOD_MS;
 }
 
-struct guard *guard_new(const struct front *f)
+struct guard *guard_new(const struct front *f, struct gather *gather)
 {
     struct guard *g = mem_new(1, sizeof *g);
     g->f = f;
+    g->gather = gather;
     return g;
 }
 

@@ -20,12 +20,14 @@
 
 #include "broker/context/context.h"
 
+struct gather;
+
 struct offset_name {
     struct str group, topic;
     uint32_t queue_id;
 };
 
-struct guard *guard_new(const struct front *f);
+struct guard *guard_new(const struct front *f, struct gather *gather);
 void guard_free(struct guard *g);
 
 /* Pulls are being judged, which only the leader can do. */

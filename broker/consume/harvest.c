@@ -40,6 +40,7 @@ struct candidate {
 
 struct harvest {
     const struct front *f;
+    const struct group_progress *group_progress;
     struct harvest_order order;
     struct crop crop;
     uint64_t asked_end, began_ms;
@@ -90,7 +91,8 @@ static void finish(struct harvest *h, int err)
         resize_body(h, body->len);
     h->crop.err = h->crop.count == 0 || err == ERR_CLOSED ? err : 0;
     if (is_failure(h->crop.err))
-        failures_note(h->f, (struct group_queue){h->order.group, h->order.topic_uid, h->order.queue_id},
+        failures_note(h->group_progress,
+                      (struct group_queue){h->order.group, h->order.topic_uid, h->order.queue_id},
                       h->crop.next, h->crop.what);
     h->order.done(h->order.arg, &h->crop);
     buf_unref(h->crop.body);
@@ -404,12 +406,14 @@ static void begin_round(struct harvest *h)
     read_bytes(h);
 }
 
-void harvest_start(const struct front *f, const struct harvest_order *order)
+void harvest_start(const struct front *f, const struct group_progress *group_progress,
+                   const struct harvest_order *order)
 {
     const struct sql *sql = filter_sql(order->filter);
     struct harvest *h =
         mem_resize(NULL, 1, sizeof *h + MAX(order->count_max, SQL_ROUND_MIN) * sizeof h->candidates[0]);
     *h = (struct harvest){.f = f,
+                          .group_progress = group_progress,
                           .order = *order,
                           .crop.next = order->from,
                           .asked_end = order->end,

@@ -15,6 +15,8 @@
 #include "broker/context/context.h"
 #include "broker/filter/filter.h"
 
+struct group_progress;
+
 #define HARVEST_ROWS_MAX      4096u /* looked at for one answer; then its client is told to go on from there */
 #define HARVEST_SQL_BYTES_MAX (128u << 20) /* of all messages that wait to be judged, and their pulls */
 #define HARVEST_DISK_MS       20u          /* Then a round that needs the read worker is the last. */
@@ -46,6 +48,7 @@ struct harvest_order {
 };
 
 /* Calls `done` once, from within or later. */
-void harvest_start(const struct front *f, const struct harvest_order *order);
+void harvest_start(const struct front *f, const struct group_progress *group_progress,
+                   const struct harvest_order *order);
 
 #endif

@@ -4,6 +4,7 @@
 #include "broker/clients/clients.h"
 #include "broker/consume/failures.h"
 #include "broker/consume/gather.h"
+#include "broker/consume/group_progress.h"
 #include "broker/consume/passed_over.h"
 #include "broker/consume/pop_progress.h"
 #include "broker/state/tables/drains.h"
@@ -46,16 +47,17 @@ static const struct subscription *at_work(const struct front *f, struct str grou
     return !config || config->consume_enable ? clients_subscription(g, topic) : NULL;
 }
 
-static struct lag measure(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id,
-                          bool follow_drain)
+static struct lag measure(const struct group_progress *group_progress, struct str group,
+                          const struct topic *t, uint32_t queue_id, bool follow_drain)
 {
+    const struct front *f = group_progress->f;
     struct str topic = {t->name, t->name_len};
-    struct last_pull pull = pulls_last(f->pulls, (struct group_queue){group, t->uid, queue_id});
+    struct last_pull pull = pulls_last(group_progress->pulls, (struct group_queue){group, t->uid, queue_id});
     struct lag lag = {.place.queue_id = queue_id, .client = pull.client};
     struct place *p = &lag.place;
     (void)!state_queue_bounds(f->state, topic, queue_id, &p->begin, &p->end);
     p->pulled_ms = pull.client ? wall_ms(f, pull.pulled_ms) : 0;
-    p->known = gather_offset(f->gather, group, topic, queue_id, &p->offset) == 0;
+    p->known = gather_offset(group_progress->gather, group, topic, queue_id, &p->offset) == 0;
     const struct drain *drain = state_drain_of(f->state, group, t->uid);
     if (drain && follow_drain && queue_id < drain_queues(drain)) {
         p->offset = drain_has_begun(drain) || !p->known ? drain->next[queue_id] : p->offset;
@@ -64,13 +66,13 @@ static struct lag measure(const struct front *f, struct str group, const struct 
     bool pops = !p->relayed && pop_progress_count(f, group, t, p);
     if (!p->known)
         return lag;
-    passed_over_describe(f, (struct group_queue){group, t->uid, queue_id}, p);
+    passed_over_describe(group_progress, (struct group_queue){group, t->uid, queue_id}, p);
     if (p->offset > p->begin)
         p->consumed_ms = row_at(f, topic, p->offset - 1, &lag).store_ms;
     if (later(p->offset, p->begin) >= p->end)
         return lag;
 
-    failures_describe(f, group, t, p);
+    failures_describe(group_progress, group, t, p);
     struct index_row first = row_at(f, topic, later(p->offset, p->begin), &lag);
     lag.position = first.size > 0 ? first.position : 0;
     p->oldest_ms = first.store_ms;
@@ -89,14 +91,16 @@ static struct lag measure(const struct front *f, struct str group, const struct 
     return lag;
 }
 
-struct lag lag_of(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id)
+struct lag lag_of(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                  uint32_t queue_id)
 {
-    return measure(f, group, t, queue_id, true);
+    return measure(group_progress, group, t, queue_id, true);
 }
 
-struct lag lag_as_committed(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id)
+struct lag lag_as_committed(const struct group_progress *group_progress, struct str group,
+                            const struct topic *t, uint32_t queue_id)
 {
-    return measure(f, group, t, queue_id, false);
+    return measure(group_progress, group, t, queue_id, false);
 }
 
 bool lag_is_stuck(const struct front *f, const struct lag *lag)

@@ -9,6 +9,8 @@
 #include "broker/state/state.h"
 #include "common/protocol/diagnosis.h"
 
+struct group_progress;
+
 #define LAG_QUEUES_AT_ONCE 64u /* so many are looked at in one piece of a long work */
 
 struct lag {
@@ -22,10 +24,11 @@ struct lag {
 };
 
 /* `group` has at most GROUP_NAME_MAX bytes. What a drain has copied for it waits in the target, and is no lag here. */
-struct lag lag_of(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id);
+struct lag lag_of(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                  uint32_t queue_id);
 /* The same by the committed offset, also during a drain: for RocketMQ's tools, and for whoever copies offsets. */
-struct lag lag_as_committed(const struct front *f, struct str group, const struct topic *t,
-                            uint32_t queue_id);
+struct lag lag_as_committed(const struct group_progress *group_progress, struct str group,
+                            const struct topic *t, uint32_t queue_id);
 struct patience lag_patience(const struct front *f);
 bool lag_is_stuck(const struct front *f, const struct lag *lag);
 

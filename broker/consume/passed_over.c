@@ -5,6 +5,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/clients/member_copies.h"
+#include "broker/consume/group_progress.h"
 #include "broker/context/counters.h"
 #include "broker/filter/filters.h"
 #include "broker/stats/flows.h"
@@ -23,18 +24,19 @@ struct group_filters {
 };
 
 /* Returns true if the filters differ. */
-static bool find_filters(const struct front *f, struct str group, struct str topic, struct group_filters *out)
+static bool find_filters(const struct group_progress *group_progress, struct str group, struct str topic,
+                         struct group_filters *out)
 {
-    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
+    const struct client_group *g = clients_group(group_progress->f->clients, CLIENT_CONSUMER, group);
     out->here = g ? clients_subscription(g, topic) : NULL;
-    out->copied = member_copies_differing(f->member_copies, group, topic, out->here);
+    out->copied = member_copies_differing(group_progress->member_copies, group, topic, out->here);
     return out->copied || (out->here && out->here->filter_count > 1);
 }
 
-bool passed_over_is_possible(const struct front *f, struct str group, struct str topic)
+bool passed_over_is_possible(const struct group_progress *group_progress, struct str group, struct str topic)
 {
     struct group_filters filters;
-    return find_filters(f, group, topic, &filters);
+    return find_filters(group_progress, group, topic, &filters);
 }
 
 /* Returns false if a member may ask for everything. */
@@ -92,14 +94,16 @@ static void count_if_wanted(const struct front *f, struct str topic, uint32_t qu
     record->end_offset = offset + 1;
 }
 
-void passed_over_note(const struct front *f, struct group_queue q, uint64_t from, const struct crop *crop)
+void passed_over_note(const struct group_progress *group_progress, struct group_queue q, uint64_t from,
+                      const struct crop *crop)
 {
+    const struct front *f = group_progress->f;
     const struct topic *t =
         from + crop->count < crop->next ? state_topic_by_uid(f->state, q.topic_uid) : NULL;
     struct group_filters filters;
-    if (!t || !find_filters(f, q.group, str_of(t->name), &filters))
+    if (!t || !find_filters(group_progress, q.group, str_of(t->name), &filters))
         return;
-    struct passed_over *record = pulls_on_passed_over(f->pulls, q);
+    struct passed_over *record = pulls_on_passed_over(group_progress->pulls, q);
     if (!is_current(f, record))
         *record = (struct passed_over){0};
     uint64_t before = record->count;
@@ -116,26 +120,26 @@ void passed_over_note(const struct front *f, struct group_queue q, uint64_t from
         return;
     record->last_ms = loop_now_ms(f->loop);
     metric_add(&f->counters->passed_over, record->count - before);
-    flows_touch(f->flows, q.topic_uid);
+    flows_touch(group_progress->flows, q.topic_uid);
     if (before == 0)
         LOG_WARN("messages are passed over because a group's members have different filters",
                  "group=%.*s topic=%s queue=%u storedFrom=%llu", (int)q.group.len, q.group.p, t->name,
                  q.queue_id, (unsigned long long)record->first_store_ms);
 }
 
-void passed_over_describe(const struct front *f, struct group_queue q, struct place *p)
+void passed_over_describe(const struct group_progress *group_progress, struct group_queue q, struct place *p)
 {
-    const struct passed_over *record = pulls_passed_over(f->pulls, q);
-    if (!is_current(f, record))
+    const struct passed_over *record = pulls_passed_over(group_progress->pulls, q);
+    if (!is_current(group_progress->f, record))
         return;
     p->passed_over = record->count;
     p->passed_over_ms = record->first_store_ms;
 }
 
-void passed_over_forget(const struct front *f, struct group_queue q)
+void passed_over_forget(const struct group_progress *group_progress, struct group_queue q)
 {
-    if (!is_current(f, pulls_passed_over(f->pulls, q)))
+    if (!is_current(group_progress->f, pulls_passed_over(group_progress->pulls, q)))
         return;
-    *pulls_on_passed_over(f->pulls, q) = (struct passed_over){0};
-    flows_touch(f->flows, q.topic_uid);
+    *pulls_on_passed_over(group_progress->pulls, q) = (struct passed_over){0};
+    flows_touch(group_progress->flows, q.topic_uid);
 }

@@ -10,13 +10,16 @@
 #include "broker/consume/harvest.h"
 #include "broker/stats/pulls.h"
 
+struct group_progress;
+
 /* Returns true if the group's members have different filters on the topic. */
-bool passed_over_is_possible(const struct front *f, struct str group, struct str topic);
+bool passed_over_is_possible(const struct group_progress *group_progress, struct str group, struct str topic);
 /* Counts what a filtered pull has dropped between the offset `from` and the end of its crop. */
-void passed_over_note(const struct front *f, struct group_queue q, uint64_t from, const struct crop *crop);
+void passed_over_note(const struct group_progress *group_progress, struct group_queue q, uint64_t from,
+                      const struct crop *crop);
 /* Sets p->passed_over and p->passed_over_ms if the queue has messages to report. */
-void passed_over_describe(const struct front *f, struct group_queue q, struct place *p);
+void passed_over_describe(const struct group_progress *group_progress, struct group_queue q, struct place *p);
 /* Ends the report on a queue, because an operator has reset its offset. */
-void passed_over_forget(const struct front *f, struct group_queue q);
+void passed_over_forget(const struct group_progress *group_progress, struct group_queue q);
 
 #endif

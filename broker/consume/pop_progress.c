@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "broker/consume/group_progress.h"
 #include "broker/request/gate.h"
 #include "broker/state/tables/request_modes.h"
 #include "broker/stats/pulls.h"
@@ -53,14 +54,15 @@ uint64_t pop_progress_still_ms(const struct front *f, struct str group, const st
     return waits_ms == UINT64_MAX ? moved_ms : MAX(waits_ms, moved_ms);
 }
 
-void pop_progress_sample(const struct front *f, struct str group, const struct topic *t,
+void pop_progress_sample(const struct group_progress *group_progress, struct str group, const struct topic *t,
                          const struct place *p, uint64_t span_ms)
 {
+    const struct front *f = group_progress->f;
     struct group_queue name = {group, t->uid, (uint32_t)p->queue_id};
     const struct lease_queue *q = state_lease_queue(f->state, group, t, name.queue_id);
     if (!q || q->moved_ms + span_ms < pop_progress_time(f))
         return;
     uint64_t now_ms = loop_now_ms(f->loop);
-    lag_trend_note(pulls_on_move(f->pulls, name, now_ms), p->end - place_lag(p), p->end, now_ms,
+    lag_trend_note(pulls_on_move(group_progress->pulls, name, now_ms), p->end - place_lag(p), p->end, now_ms,
                    (uint64_t)f->settings->slow_after_ms);
 }

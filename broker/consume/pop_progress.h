@@ -12,6 +12,8 @@
 #include "broker/state/leases/leases.h"
 #include "common/protocol/changes.h"
 
+struct group_progress;
+
 /* Returns this replica's lease time. Followers call it after applying entries, to be right when they are elected. */
 uint64_t pop_progress_time(const struct front *f);
 /* Sets the POP members and `in_flight` of the place, whose queue id and offset must be set. Returns false and changes
@@ -22,7 +24,7 @@ bool pop_progress_count(const struct front *f, struct str group, const struct to
 uint64_t pop_progress_still_ms(const struct front *f, struct str group, const struct topic *t,
                                const struct place *p);
 /* Adds a sample to the lag's trend if the group has made progress on the queue in the last `span_ms`. */
-void pop_progress_sample(const struct front *f, struct str group, const struct topic *t,
+void pop_progress_sample(const struct group_progress *group_progress, struct str group, const struct topic *t,
                          const struct place *p, uint64_t span_ms);
 
 #endif

@@ -13,6 +13,8 @@
 
 #include "broker/consume/guard.h"
 
+struct group_progress;
+
 struct row_name {
     uint32_t queue_id;
     uint64_t offset;
@@ -20,10 +22,10 @@ struct row_name {
 
 /* A pull wants the offsets from..*end-1, which exist. *end falls to the first that has to wait, perhaps to `from`.
  * ERR_AGAIN: load the index row *missing of the same topic, and ask again. */
-int precedence_limit(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
-                     struct row_name *missing) MUSTCHECK;
+int precedence_limit(const struct group_progress *group_progress, const struct offset_name *q, uint64_t from,
+                     uint64_t *end, struct row_name *missing) MUSTCHECK;
 /* The same for a FIFO pop, whose group consumes in order without queue locks, and for a follower. */
-int precedence_limit_ordered(const struct front *f, const struct offset_name *q, uint64_t from, uint64_t *end,
-                             struct row_name *missing) MUSTCHECK;
+int precedence_limit_ordered(const struct group_progress *group_progress, const struct offset_name *q,
+                             uint64_t from, uint64_t *end, struct row_name *missing) MUSTCHECK;
 
 #endif

@@ -47,6 +47,7 @@ struct bounds {
 struct pull {
     struct held held; /* first: hold.c gives it back */
     const struct front *f;
+    const struct pulling *pulling;
     struct pending *request;
     void (*done)(struct pending *p, const struct pull_result *result);
     struct filter *filter;
@@ -83,19 +84,19 @@ static void note_pull(const struct pull *p)
     if (p->request->on_follower || p->offset < 0)
         return;
     clients_name(p->f->clients, p->request, client);
-    if (pulls_on_pull(p->f->pulls, queue_of(p), client, (uint64_t)p->offset, loop_now_ms(p->f->loop)))
-        flows_touch(p->f->flows, p->topic_uid);
+    if (pulls_on_pull(p->pulling->pulls, queue_of(p), client, (uint64_t)p->offset, loop_now_ms(p->f->loop)))
+        flows_touch(p->pulling->flows, p->topic_uid);
 }
 
 /* A consumer that has finished all that it may have is not stuck: an operator would be advised to skip its message. */
 static void note_held_back(const struct pull *p)
 {
     uint64_t committed;
-    if (gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+    if (gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
         committed != (uint64_t)p->offset)
         return;
-    pulls_on_move(p->f->pulls, queue_of(p), loop_now_ms(p->f->loop));
-    flows_touch(p->f->flows, p->topic_uid);
+    pulls_on_move(p->pulling->pulls, queue_of(p), loop_now_ms(p->f->loop));
+    flows_touch(p->pulling->flows, p->topic_uid);
 }
 
 /* Before p->offset moves on. */
@@ -107,10 +108,10 @@ static void note_crop(const struct pull *p, const struct crop *crop)
     clients_name(p->f->clients, p->request, client);
     struct str given =
         crop->count > 0 ? (struct str){(const char *)crop->body->data, crop->body->len} : STR("");
-    recent_on_pull(p->f->recent, queue_of(p), client, (uint64_t)p->offset, crop->next, given,
+    recent_on_pull(p->pulling->recent, queue_of(p), client, (uint64_t)p->offset, crop->next, given,
                    clock_wall_ms());
     if (p->filter && p->is_shared)
-        passed_over_note(p->f, queue_of(p), (uint64_t)p->offset, crop);
+        passed_over_note(p->pulling->group_progress, queue_of(p), (uint64_t)p->offset, crop);
 }
 
 /* ---- answers ---- */
@@ -162,18 +163,20 @@ static void answer(struct pull *p, enum pull_status status, const char *reason, 
 {
     struct offset_name q = name_of(p);
     if (p->reset && status != PULL_OFFSET_MOVED)
-        guard_on_given(p->f->guard, &q, p->reset, next);
+        guard_on_given(p->pulling->guard, &q, p->reset, next);
     struct rewind_reader reader;
     int64_t history_id = 0;
-    if (rewind_find_reader(p->f, p->request, &q, &reader)) {
-        rewind_on_pulled(p->f->rewind, &reader, next);
-        history_id = rewind_history_id(p->f->rewind, &reader);
+    if (rewind_find_reader(p->f, p->pulling->gather, p->request, &q, &reader)) {
+        rewind_on_pulled(p->pulling->rewind, &reader, next);
+        history_id = rewind_history_id(p->pulling->rewind, &reader);
     }
     if (p->may_lack_offset && !p->request->on_follower && status != PULL_OFFSET_MOVED)
-        pulls_expect(p->f->pulls, queue_of(p), next);
+        pulls_expect(p->pulling->pulls, queue_of(p), next);
     /* A pull that a follower has handed to us would be handed on again. */
     bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
-    uint32_t broker = may_move ? suggest_broker(p->f, p->group, p->zone, p->position) : SUGGEST_LEADER;
+    uint32_t broker = may_move
+                          ? suggest_broker(p->f, p->pulling->replica_drain, p->group, p->zone, p->position)
+                          : SUGGEST_LEADER;
     p->done(p->request, &(struct pull_result){status, reason, next, b.min, b.max, broker, body, history_id,
                                               browsed_history(p)});
     end(p);
@@ -250,7 +253,7 @@ static void nothing(struct pull *p, enum pull_status status, const char *reason,
         answer(p, status, reason, (uint64_t)p->offset, b, NULL);
         return;
     }
-    int rc = hold_add(p->f->hold, &p->held, p->topic, p->queue_id);
+    int rc = hold_add(p->pulling->hold, &p->held, p->topic, p->queue_id);
     if (rc == ERR_TIMEOUT) {
         answer(p, status, reason, (uint64_t)p->offset, b, NULL);
     } else if (rc == ERR_CLOSED) {
@@ -278,7 +281,7 @@ static void wait_for_capacity(struct pull *p, const char *what)
     p->poll_end_ms = p->held.until_ms;
     p->held.until_ms = now_ms;
     p->held.wake = on_capacity_wait_end;
-    if (now_ms >= p->poll_end_ms || hold_add(p->f->hold, &p->held, p->topic, NO_QUEUE) != 0)
+    if (now_ms >= p->poll_end_ms || hold_add(p->pulling->hold, &p->held, p->topic, NO_QUEUE) != 0)
         fail(p, what, ERR_BUSY);
 }
 
@@ -317,7 +320,8 @@ static void on_rows_loaded(void *arg, int err)
         return;
     }
     if (err != ERR_BUSY && err != ERR_CLOSED && err != ERR_NOT_FOUND && !p->f->stopped)
-        failures_note(p->f, queue_of(p), (uint64_t)p->offset, state_load_failure(p->f->state, err));
+        failures_note(p->pulling->group_progress, queue_of(p), (uint64_t)p->offset,
+                      state_load_failure(p->f->state, err));
     bool is_archived = state_is_archived(p->f->state, p->topic, p->queue_id, (uint64_t)p->offset);
     fail(p, is_archived ? "the archive cannot be read" : "the index cannot be read", err);
 }
@@ -337,8 +341,8 @@ static void give(struct pull *p, const struct crop *crop)
     }
     metric_add(&p->f->counters->pull_messages, crop->count);
     metric_add(&p->f->counters->pull_bytes, crop->body->len);
-    flows_on_get(p->f->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});
-    pulls_on_answer(p->f->pulls, queue_of(p), crop->next);
+    flows_on_get(p->pulling->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});
+    pulls_on_answer(p->pulling->pulls, queue_of(p), crop->next);
     answer(p, PULL_FOUND, "FOUND", crop->next, p->bounds, buf_ref(crop->body));
 }
 
@@ -382,7 +386,7 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .skips_acknowledged = p->is_shared,
                                   .done = on_harvested,
                                   .arg = p};
-    harvest_start(p->f, &order);
+    harvest_start(p->f, p->pulling->group_progress, &order);
 }
 
 static void look(struct pull *p, struct bounds b)
@@ -391,8 +395,9 @@ static void look(struct pull *p, struct bounds b)
     struct row_name row;
     uint64_t until = b.max;
     /* A follower may not have applied the lock that shows an orderly consumer. */
-    int rc = p->request->on_follower ? precedence_limit_ordered(p->f, &q, (uint64_t)p->offset, &until, &row)
-                                     : precedence_limit(p->f, &q, (uint64_t)p->offset, &until, &row);
+    int rc = p->request->on_follower
+                 ? precedence_limit_ordered(p->pulling->group_progress, &q, (uint64_t)p->offset, &until, &row)
+                 : precedence_limit(p->pulling->group_progress, &q, (uint64_t)p->offset, &until, &row);
     if (rc != 0) {
         load_rows(p, row.queue_id, row.offset);
     } else if (until > (uint64_t)p->offset) {
@@ -427,12 +432,12 @@ static void on_placed(void *arg, int err, const struct state_result *refused)
 static void place(struct pull *p)
 {
     uint64_t known;
-    p->placed = gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &known) == 0 ||
+    p->placed = gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &known) == 0 ||
                 standby_is_on(p->f->settings, p->f->state);
     if (p->placed)
         run(p);
-    else if (gather_commit(p->f->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset, on_placed,
-                           p) != 0)
+    else if (gather_commit(p->pulling->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset,
+                           on_placed, p) != 0)
         fail(p, "the group's place on this queue cannot be stored", ERR_BUSY);
 }
 
@@ -443,7 +448,7 @@ static void place(struct pull *p)
 static uint64_t new_offset(const struct pull *p, struct bounds b)
 {
     uint64_t known;
-    bool is_known = gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &known) == 0;
+    bool is_known = gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &known) == 0;
     return is_known && !p->is_browsing && known <= b.max ? known : b.min;
 }
 
@@ -462,11 +467,11 @@ static bool turned_away(struct pull *p, struct bounds b)
 {
     struct offset_name q = name_of(p);
     uint64_t offset = (uint64_t)p->offset;
-    if (p->request->logical.is_set && guard_awaits_earlier_pieces(p->f->guard, &q, NULL)) {
+    if (p->request->logical.is_set && guard_awaits_earlier_pieces(p->pulling->guard, &q, NULL)) {
         give_back(p);
         return true;
     }
-    enum guard_verdict verdict = guard_pull(p->f->guard, &q, b.min, &offset, &p->reset);
+    enum guard_verdict verdict = guard_pull(p->pulling->guard, &q, b.min, &offset, &p->reset);
     if (verdict == GUARD_MOVE) {
         answer(p, PULL_OFFSET_MOVED, "OFFSET_RESET", offset, b, NULL);
     } else if (verdict == GUARD_WAIT) {
@@ -482,17 +487,17 @@ static bool was_rewound(struct pull *p, struct bounds b)
 {
     struct offset_name q = name_of(p);
     struct rewind_reader reader;
-    if (!rewind_find_reader(p->f, p->request, &q, &reader))
+    if (!rewind_find_reader(p->f, p->pulling->gather, p->request, &q, &reader))
         return false;
     uint64_t offset = (uint64_t)p->offset;
     if (reader.safe.low < reader.safe.high && offset > reader.safe.low &&
-        !rewind_is_confirmed(p->f->rewind, &reader, offset)) {
+        !rewind_is_confirmed(p->pulling->rewind, &reader, offset)) {
         load_rows(p, p->queue_id, reader.row_to_load);
         return true;
     }
     uint64_t back_to;
     enum rewind_verdict verdict = rewind_judge_pull(
-        p->f->rewind, &reader,
+        p->pulling->rewind, &reader,
         (struct rewind_pull){offset, b.max, p->is_shared || p->commits, p->obeys, p->can_seek, p->prefetches},
         &back_to);
     if (verdict == REWIND_WAIT) {
@@ -511,10 +516,11 @@ static bool only_leader_can_judge(const struct pull *p)
 {
     struct rewind_reader reader;
     struct offset_name q = name_of(p);
-    if (p->filter && p->is_shared && passed_over_is_possible(p->f, p->group, p->topic))
+    if (p->filter && p->is_shared && passed_over_is_possible(p->pulling->group_progress, p->group, p->topic))
         return true;
-    return guard_is_on(p->f->guard, &q) || (rewind_find_reader(p->f, p->request, &q, &reader) &&
-                                            !rewind_is_confirmed(p->f->rewind, &reader, (uint64_t)p->offset));
+    return guard_is_on(p->pulling->guard, &q) ||
+           (rewind_find_reader(p->f, p->pulling->gather, p->request, &q, &reader) &&
+            !rewind_is_confirmed(p->pulling->rewind, &reader, (uint64_t)p->offset));
 }
 
 /* One that replays its log, after a repair for example, may be at an earlier topic of this name. The consumer would
@@ -579,13 +585,13 @@ static bool guess_was_corrected(struct pull *p)
     char client[CLIENT_ID_MAX + 1];
     uint64_t committed;
     struct bounds b;
-    if (gather_offset(p->f->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+    if (gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
         state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
         return false;
     uint64_t start = MAX(new_offset(p, b), b.min);
     clients_name(p->f->clients, p->request, client);
     if (p->offset == (int64_t)start ||
-        pulls_is_expected(p->f->pulls, queue_of(p), client, (uint64_t)p->offset))
+        pulls_is_expected(p->pulling->pulls, queue_of(p), client, (uint64_t)p->offset))
         return false;
     LOG_WARN_EVERY(10000, "a consumer has missed its group's offset, and is sent there",
                    "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
@@ -606,15 +612,17 @@ static uint32_t hold_ms(const struct settings *s, int64_t asked_ms)
     return ms <= 0 ? 0 : (uint32_t)MIN(ms, HOLD_LONGEST_MS);
 }
 
-void pull_serve(const struct request *req, const struct pull_order *o, const struct pull_subscription *sub)
+void pull_serve(const struct pulling *pulling, const struct request *req, const struct pull_order *o,
+                const struct pull_subscription *sub)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint32_t count_max = MIN(o->count_max, (uint32_t)f->settings->pull_count_max);
     uint32_t wait_ms = hold_ms(f->settings, o->hold_ms);
     size_t size = sizeof(struct pull) + o->topic.len + o->group.len + o->zone.len + 3;
     struct pull *p = mem_new(1, size);
     metric_add(&f->counters->pulls, 1);
     p->f = f;
+    p->pulling = pulling;
     p->obeys = rewind_obeys(req, o);
     p->prefetches = o->rebalances;
     p->can_seek = o->rebalances || !p->obeys;
@@ -629,7 +637,7 @@ void pull_serve(const struct request *req, const struct pull_order *o, const str
     p->subscription_version = o->subscription_version;
     p->offset = o->offset;
     const struct topic *topic = state_topic(f->state, o->topic);
-    rewind_on_pull(f->rewind, p->request, o->group, topic);
+    rewind_on_pull(pulling->rewind, p->request, o->group, topic);
     p->topic_uid = topic->uid;
     p->queue_id = (uint32_t)o->queue_id;
     p->count_max = MIN(count_max, HARVEST_ROWS_MAX);

@@ -22,6 +22,25 @@
 #include "broker/request/pending.h"
 #include "common/protocol/browse.h"
 
+/* The module that serves pulls. */
+struct pulling {
+    const struct front *f;
+    struct pulls *pulls;
+    struct flows *flows;
+    struct gather *gather;
+    struct recent *recent;
+    struct guard *guard;
+    struct rewind *rewind;
+    struct hold *hold;
+    struct filters *filters;
+    struct member_copies *member_copies;
+    struct subscription_queries *subscription_queries;
+    struct remote_subscriptions *remote_subscriptions;
+    const struct group_progress *group_progress;
+    struct replica_drain *replica_drain;
+    struct reader_tracker *reader_tracker;
+};
+
 /* Bits of sysFlag in the remoting request. */
 #define PULL_COMMIT_OFFSET 1  /* commitOffset is to be committed */
 #define PULL_SUSPEND       2  /* wait for messages when there are none */
@@ -70,11 +89,11 @@ struct pull_order {
 
 /* Serves a pull. Call it from the request's handler. Unless the client goes away, one of three things follows:
  * `done` is called; req->reply gets a refusal (reply_to.refuse); or the request starts over, here or at the leader. */
-void pull_start(struct request *req, const struct pull_order *order);
+void pull_start(const struct pulling *pulling, struct request *req, const struct pull_order *order);
 
 /* Finds the pull's filter, for filter_free. Returns false if the request was refused, or starts over. */
-bool pull_find_filter(const struct request *req, const struct pull_order *order, const struct group *group,
-                      struct filter **filter);
+bool pull_find_filter(const struct pulling *pulling, const struct request *req,
+                      const struct pull_order *order, const struct group *group, struct filter **filter);
 
 struct front;
 /* Returns true if the group is paused or may not read the topic, whose uid may be 0. A pull that has waited then starts
@@ -97,7 +116,7 @@ struct pull_subscription {
     bool shared;
 };
 /* Serves a pull that has passed the checks. */
-void pull_serve(const struct request *req, const struct pull_order *order,
+void pull_serve(const struct pulling *pulling, const struct request *req, const struct pull_order *order,
                 const struct pull_subscription *sub);
 
 #endif

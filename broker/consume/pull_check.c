@@ -19,6 +19,7 @@
 struct check {
     const struct request *req;
     const struct front *f;
+    const struct pulling *pulling;
     const struct pull_order *o;
     const struct group *group;
     const struct client_group *members; /* NULL if no heartbeat of the group has come here */
@@ -38,7 +39,7 @@ bool pull_shares_queues(const struct client_group *members, const struct pull_or
 static bool find_filter(struct check *c, struct str type, struct str expression)
 {
     struct err err;
-    int32_t code = filters_get(c->f->filters, type, expression, &c->found.filter, &err);
+    int32_t code = filters_get(c->pulling->filters, type, expression, &c->found.filter, &err);
     if (code != 0)
         reply_code(&c->req->reply, code, "%s", err.text);
     return code == 0;
@@ -47,7 +48,7 @@ static bool find_filter(struct check *c, struct str type, struct str expression)
 /* Returns the sender's filter according to the other replicas, or NULL. */
 static const struct subscription *remote_subscription(const struct check *c, const struct client_group *g)
 {
-    const struct member_copies *copies = c->f->member_copies;
+    const struct member_copies *copies = c->pulling->member_copies;
     const struct subscription *s = clients_subscription(g, c->o->topic);
     const struct subscription *copied = member_copies_differing(copies, c->o->group, c->o->topic, s);
     int64_t version = c->o->subscription_version;
@@ -77,7 +78,7 @@ static bool asks_sender(const struct check *c)
 {
     const struct pending *p = c->req->kept;
     return c->members && !p->on_follower &&
-           subscription_query_start(c->f->subscription_queries, c->req, c->members);
+           subscription_query_start(c->pulling->subscription_queries, c->req, c->members);
 }
 
 /* No heartbeat has told this replica of the subscription yet: it has just started or lost the connection, or the client
@@ -87,14 +88,14 @@ static bool unknown_subscription(struct check *c)
 {
     bool needs_filter = !filters_itself(c, c->members);
     /* What a client drops is not counted as passed over, so members that differ get their own filters if possible. */
-    if (!needs_filter && !member_copies_differing(c->f->member_copies, c->o->group, c->o->topic, NULL))
+    if (!needs_filter && !member_copies_differing(c->pulling->member_copies, c->o->group, c->o->topic, NULL))
         return true;
     if (needs_filter && asks_sender(c))
         return false;
     const struct pending *p = c->req->kept;
     const struct client_group *remote = NULL;
     if (!p->on_follower &&
-        remote_subscriptions_find(c->f->remote_subscriptions, c->req, c->group, &remote) == ERR_AGAIN)
+        remote_subscriptions_find(c->pulling->remote_subscriptions, c->req, c->group, &remote) == ERR_AGAIN)
         return false;
     const struct subscription *s = remote ? remote_subscription(c, remote) : NULL;
     if (s && (c->group->consume_broadcast_enable || !remote->model.broadcasting)) {
@@ -132,17 +133,21 @@ static bool find_subscription(struct check *c)
         return false;
     }
     s = clients_subscription_for(c->f->clients, c->members, o->topic, c->req->kept, o->subscription_version);
-    if (!s || member_copies_dispute(c->f->member_copies, c->members, s, c->req->kept))
+    if (!s || member_copies_dispute(c->pulling->member_copies, c->members, s, c->req->kept))
         return unknown_subscription(c); /* This member's heartbeat has not arrived yet. */
     c->found.edition = s->edition;
     return find_filter(c, str_of(s->type), str_of(s->expression));
 }
 
-bool pull_find_filter(const struct request *req, const struct pull_order *order, const struct group *group,
-                      struct filter **filter)
+bool pull_find_filter(const struct pulling *pulling, const struct request *req,
+                      const struct pull_order *order, const struct group *group, struct filter **filter)
 {
-    const struct front *f = req->user;
-    struct check c = {req, f, order, group,
+    const struct front *f = req->context;
+    struct check c = {.req = req,
+                      .f = f,
+                      .pulling = pulling,
+                      .o = order,
+                      .group = group,
                       .members = clients_group(f->clients, CLIENT_CONSUMER, order->group)};
     bool found = find_subscription(&c);
     *filter = c.found.filter;
@@ -181,21 +186,22 @@ static bool is_allowed(const struct check *c)
 }
 
 /* Commits the consumer offset that a pull carries. Only a changed offset goes into the log. */
-static void commit_offset(const struct request *req, const struct pull_order *o)
+static void commit_offset(const struct pulling *pulling, const struct request *req,
+                          const struct pull_order *o)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint32_t queue_id = (uint32_t)o->queue_id;
     struct offset_name q = {o->group, o->topic, queue_id};
     uint64_t offset = (uint64_t)o->commit_offset, known;
     struct rewind_reader reader;
-    if (rewind_find_reader(f, req->kept, &q, &reader))
-        offset = rewind_limit_commit(f->rewind, &reader, req, offset);
+    if (rewind_find_reader(f, pulling->gather, req->kept, &q, &reader))
+        offset = rewind_limit_commit(pulling->rewind, &reader, req, offset);
     if (offset == REWIND_NO_COMMIT ||
-        (gather_offset(f->gather, o->group, o->topic, queue_id, &known) == 0 && known == offset))
+        (gather_offset(pulling->gather, o->group, o->topic, queue_id, &known) == 0 && known == offset))
         return;
     /* If too many commits are queued, this one is dropped; the consumer's next commit replaces it. */
-    if (guard_admits_commit(f->guard, &q, offset))
-        (void)gather_commit(f->gather, o->group, o->topic, queue_id, offset, NULL, NULL);
+    if (guard_admits_commit(pulling->guard, &q, offset))
+        (void)gather_commit(pulling->gather, o->group, o->topic, queue_id, offset, NULL, NULL);
 }
 
 static void send_to_start(const struct request *req, const struct check *c)
@@ -221,22 +227,23 @@ static void serve(const struct request *req, const struct check *c)
 {
     const struct pull_order *o = c->o;
     const struct topic *topic = state_topic(c->f->state, o->topic);
-    if (reader_tracker_holds_pull(req, o->group, topic->uid, STR(""))) {
+    if (reader_tracker_holds_pull(c->pulling->reader_tracker, req, o->group, topic->uid, STR(""))) {
         filter_free(c->found.filter);
         return;
     }
     if (!c->found.shared && o->offset > 0 &&
-        reader_tracker_awaits_heartbeat(c->f, req->kept, o->group, topic, (uint32_t)o->queue_id)) {
+        reader_tracker_awaits_heartbeat(c->pulling->reader_tracker, req->kept, o->group, topic,
+                                        (uint32_t)o->queue_id)) {
         filter_free(c->found.filter);
         reply_code(&req->reply, RC_SUBSCRIPTION_NOT_EXIST,
                    "this member of group %s has sent no heartbeat here yet", c->group->name);
         return;
     }
     if (o->commits && o->commit_offset >= 0 && !req->repeated)
-        commit_offset(req, o);
-    if (c->found.shared ||
-        reader_tracker_on_pull(c->f, req->kept, o->group, topic, (uint32_t)o->queue_id, o->offset))
-        pull_serve(req, o, &c->found);
+        commit_offset(c->pulling, req, o);
+    if (c->found.shared || reader_tracker_on_pull(c->pulling->reader_tracker, req->kept, o->group, topic,
+                                                  (uint32_t)o->queue_id, o->offset))
+        pull_serve(c->pulling, req, o, &c->found);
     else
         send_to_start(req, c);
 }
@@ -265,11 +272,15 @@ static void pull_as_follower(const struct request *req, struct check c)
         gate_again(gate_keep(req));
 }
 
-void pull_start(struct request *req, const struct pull_order *o)
+void pull_start(const struct pulling *pulling, struct request *req, const struct pull_order *o)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct pending *p = req->kept;
-    struct check c = {req, f, o, .members = clients_group(f->clients, CLIENT_CONSUMER, o->group)};
+    struct check c = {.req = req,
+                      .f = f,
+                      .pulling = pulling,
+                      .o = o,
+                      .members = clients_group(f->clients, CLIENT_CONSUMER, o->group)};
     if (p->on_follower) {
         pull_as_follower(req, c);
         return;

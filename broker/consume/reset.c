@@ -15,10 +15,13 @@
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 
-struct reset *reset_new(const struct front *f)
+struct reset *reset_new(const struct front *f, const struct resetting *resetting)
 {
     struct reset *r = mem_new(1, sizeof *r);
     r->f = f;
+    r->resetting = resetting;
+    r->pushes = resetting->pushes;
+    r->guard = resetting->guard;
     return r;
 }
 
@@ -102,9 +105,10 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
     }
     log_reset(r);
     for (const struct reset_queue *q = r->queues; q < r->queues + r->count; q++)
-        passed_over_forget(r->f, (struct group_queue){str_of(r->group), q->topic_uid, q->queue_id});
+        passed_over_forget(r->resetting->group_progress,
+                           (struct group_queue){str_of(r->group), q->topic_uid, q->queue_id});
     answer(r);
-    reset_notices_add(r->f->reset_notices, r, e->index);
+    reset_notices_add(r->resetting->reset_notices, r, e->index);
     reset_free(r);
 }
 
@@ -153,7 +157,7 @@ static int find_offsets(const struct reset *r, struct reset_queue *q, uint64_t *
     if (q->after == OFFSET_BY_TIME)
         q->after = (int64_t)*offset;
     uint64_t before;
-    bool has_one = gather_offset(r->f->gather, str_of(r->group), topic, q->queue_id, &before) == 0;
+    bool has_one = gather_offset(r->resetting->gather, str_of(r->group), topic, q->queue_id, &before) == 0;
     q->before = has_one ? (int64_t)before : OFFSET_NONE;
     /* For a group that has never committed here, all messages of the queue are still to come. Left without an offset,
      * a consumer with CONSUME_FROM_LAST_OFFSET would begin at the end. */
@@ -210,5 +214,5 @@ void reset_start(struct reset *r, const struct request *req)
     r->request = gate_keep(req);
     r->work = (struct piecework){.next = find_next, .drop = drop, .arg = r};
     /* First, so that all are told in the turn in which the entry is applied, before any pull is sent away. */
-    remote_members_find(r->f, str_of(r->group), on_members, r);
+    remote_members_find(r->resetting->remote_members, str_of(r->group), on_members, r);
 }

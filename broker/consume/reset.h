@@ -11,8 +11,19 @@
 
 #include "broker/consume/reset_plan.h"
 
+/* The module that moves offsets for operators. */
+struct resetting {
+    const struct front *f;
+    struct reset_notices *reset_notices;
+    struct gather *gather;
+    const struct remote_members *remote_members;
+    const struct group_progress *group_progress;
+    struct pushes *pushes;
+    struct guard *guard;
+};
+
 /* Ends with reset_start or reset_free. */
-struct reset *reset_new(const struct front *f);
+struct reset *reset_new(const struct front *f, const struct resetting *resetting);
 void reset_free(struct reset *r);
 /* One more queue, which exists. ERR_INVALID: there are RESET_QUEUES_MAX, or a drain reads it for the group. */
 int reset_add(struct reset *r, const struct topic *t, uint32_t queue_id, int64_t after,

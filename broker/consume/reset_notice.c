@@ -32,6 +32,8 @@ struct followed_reset {
 
 struct reset_notices {
     const struct front *f;
+    struct guard *guard;
+    struct hold *hold;
     LIST_HEAD(, followed_reset) list;
     uint32_t queue_count;
     struct timer check;
@@ -157,7 +159,7 @@ static void tell_members(const struct reset *r, struct clients *table, const str
         if (table == r->remote)
             remote_members_tell(r->f, str_of(r->group), c, &out, offsets);
         else
-            push_oneway(r->f->pushes, &c->handle, &out, offsets);
+            push_oneway(r->pushes, &c->handle, &out, offsets);
     }
     walk_end(&walk);
     buf_unref(body);
@@ -183,7 +185,7 @@ static void push_to_table(const struct reset *r, struct clients *table, uint32_t
         for (; to < r->count && r->queues[to].topic_uid == r->queues[from].topic_uid; to++) {
             struct offset_name name = name_of(r, &r->queues[to]);
             if (told != 0)
-                guard_on_told(r->f->guard, &name);
+                guard_on_told(r->guard, &name);
         }
         for (uint32_t family = FAMILY_JAVA; family < FAMILY_ALL; family <<= 1)
             if (told & family)
@@ -209,7 +211,7 @@ static void push_offsets(const struct reset *r, uint32_t families)
 static enum reset_progress progress_of(const struct followed_reset *n, uint32_t i)
 {
     struct offset_name name = name_of(&n->reset, &n->reset.queues[i]);
-    return has_new_offset(&n->reset, &n->reset.queues[i]) ? guard_progress(n->reset.f->guard, &name, n->entry)
+    return has_new_offset(&n->reset, &n->reset.queues[i]) ? guard_progress(n->reset.guard, &name, n->entry)
                                                           : RESET_STARTED;
 }
 
@@ -218,7 +220,7 @@ static bool needs_request(const struct followed_reset *n, uint32_t i, enum clien
     if (family == FAMILY_JAVA)
         return progress_of(n, i) == RESET_UNNOTICED;
     struct offset_name name = name_of(&n->reset, &n->reset.queues[i]);
-    return progress_of(n, i) != RESET_STARTED || guard_holds_skipped(n->reset.f->guard, &name, n->entry);
+    return progress_of(n, i) != RESET_STARTED || guard_holds_skipped(n->reset.guard, &name, n->entry);
 }
 
 /* Sends one family request 220 for the queues on which the redirection has not worked. */
@@ -299,8 +301,8 @@ void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_
         const struct reset_queue *q = &r->queues[i];
         struct offset_name name = name_of(r, q);
         if (redirects && has_new_offset(r, q) && (subscribes(here, q) || subscribes(remote, q)))
-            guard_redirect_next_pull(f->guard, &name);
-        hold_on_arrival(f->hold, name.topic, name.queue_id);
+            guard_redirect_next_pull(notices->guard, &name);
+        hold_on_arrival(notices->hold, name.topic, name.queue_id);
     }
     if (!redirects)
         return;
@@ -315,10 +317,12 @@ void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_
     notices->queue_count += n->reset.count;
 }
 
-struct reset_notices *reset_notices_new(const struct front *f)
+struct reset_notices *reset_notices_new(const struct front *f, struct guard *guard, struct hold *hold)
 {
     struct reset_notices *notices = mem_new(1, sizeof *notices);
     notices->f = f;
+    notices->guard = guard;
+    notices->hold = hold;
     timer_init(&notices->check, f->loop, on_check, notices);
     return notices;
 }

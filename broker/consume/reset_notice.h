@@ -18,11 +18,14 @@
 
 #include "broker/consume/reset_plan.h"
 
+struct guard;
+struct hold;
+
 #define RESET_PULL_WAIT_MS 3000u
 /* An idle C++ consumer commits its old offset until its long poll of 15 s has ended. */
 #define RESET_CPP_WAIT_MS 30000u
 
-struct reset_notices *reset_notices_new(const struct front *f);
+struct reset_notices *reset_notices_new(const struct front *f, struct guard *guard, struct hold *hold);
 void reset_notices_free(struct reset_notices *notices);
 /* Informs the consumers of a reset that log entry `entry` has applied. May take over r->queues and r->remote, and then
  * leaves NULL there. */

@@ -20,6 +20,9 @@ struct reset_queue {
 
 struct reset {
     const struct front *f;
+    const struct resetting *resetting;
+    struct pushes *pushes;
+    struct guard *guard;
     char group[GROUP_NAME_MAX + 1];
     int64_t time_ms; /* go on with the first message stored then or later; negative: at the end */
     bool only_back;  /* no message is skipped: a lower offset stays; none: the queue's beginning */

@@ -48,6 +48,7 @@ struct session {
 
 struct rewind {
     const struct front *f;
+    struct retention *retention;
     uint64_t epoch;           /* of the sessions and the unsaved readers */
     struct session *sessions; /* the most recently used last */
     Ledgermq__Command__HistoryReader *unsaved;
@@ -123,8 +124,8 @@ static void find_lost_start(const struct front *f, const struct topic *t, struct
     }
 }
 
-bool rewind_find_reader(const struct front *f, const struct pending *request, const struct offset_name *q,
-                        struct rewind_reader *out)
+bool rewind_find_reader(const struct front *f, struct gather *gather, const struct pending *request,
+                        const struct offset_name *q, struct rewind_reader *out)
 {
     *out = (struct rewind_reader){.request = request, .queue = *q};
     const struct tombstone *lost = find_lost_piece(f, q);
@@ -137,7 +138,7 @@ bool rewind_find_reader(const struct front *f, const struct pending *request, co
     out->queue_key = digest_u64(digest_u64(DIGEST_SEED, t->uid), q->queue_id);
     uint64_t committed;
     bool is_shared = !clients_broadcast(f->clients, q->group);
-    if (is_shared && gather_offset(f->gather, q->group, q->topic, q->queue_id, &committed) == 0) {
+    if (is_shared && gather_offset(gather, q->group, q->topic, q->queue_id, &committed) == 0) {
         uint64_t first = state_offset_at(f->state, t, q->queue_id, 0).low;
         out->safe.low = out->safe.high = MAX(committed, first);
         return true;
@@ -179,10 +180,11 @@ bool rewind_find_light_reader(const struct front *f, const struct pending *reque
 }
 
 /* In the log, `low` is near enough. In the archive it is the queue's beginning. */
-int rewind_start_offset(const struct front *f, const struct offset_name *q, uint64_t *offset)
+int rewind_start_offset(const struct front *f, struct gather *gather, const struct offset_name *q,
+                        uint64_t *offset)
 {
     struct rewind_reader reader;
-    if (!rewind_find_reader(f, NULL, q, &reader))
+    if (!rewind_find_reader(f, gather, NULL, q, &reader))
         return ERR_NOT_FOUND;
     bool waits = reader.safe.low < reader.safe.high &&
                  state_is_archived(f->state, q->topic, q->queue_id, reader.row_to_load);
@@ -323,7 +325,7 @@ void rewind_on_second(struct rewind *r)
         return;
     const struct settings *s = f->settings;
     int64_t kept_hours = MAX(s->reserved_hours, settings_archives(s) ? s->archive.reserved_hours : 0);
-    uint64_t now_ms = retention_expiry(f->retention).wall_ms;
+    uint64_t now_ms = retention_expiry(r->retention).wall_ms;
     uint64_t lasts_ms = (uint64_t)MAX(kept_hours, CHECK_HOURS_MIN) * HOUR_MS;
     Ledgermq__Command__HistoryChange m = LEDGERMQ__COMMAND__HISTORY_CHANGE__INIT;
     m.epoch = change.epoch;
@@ -347,7 +349,7 @@ bool rewind_obeys(const struct request *req, const struct pull_order *o)
 {
     /* The sender of a request that is forwarded again has not seen its first answer. */
     return req->repeated || o->commits || o->rebalances || !o->has_expression ||
-           has_push_consumers(req->user, o->group);
+           has_push_consumers(req->context, o->group);
 }
 
 enum pull_status rewind_status(const struct request *req, const struct pull_order *o, bool shares_queues)
@@ -564,10 +566,11 @@ void rewind_on_offset_query(struct rewind *r, const struct rewind_reader *reader
     }
 }
 
-struct rewind *rewind_new(const struct front *f)
+struct rewind *rewind_new(const struct front *f, struct retention *retention)
 {
     struct rewind *r = mem_new(1, sizeof *r);
     r->f = f;
+    r->retention = retention;
     return r;
 }
 

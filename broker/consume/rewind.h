@@ -33,6 +33,9 @@
 #include "broker/state/light/light.h"
 #include "broker/state/readers/history_change.h"
 
+struct gather;
+struct retention;
+
 #define REWIND_REASON    "HISTORY_CHANGED"
 #define REWIND_REFUSAL   "not stored: the group's history has changed; only reading or a reset moves the offset"
 #define REWIND_NO_COMMIT UINT64_MAX
@@ -74,21 +77,22 @@ struct rewind_pull {
     bool prefetches; /* It keeps its buffered messages when it is sent back, and commits them later. */
 };
 
-struct rewind *rewind_new(const struct front *f);
+struct rewind *rewind_new(const struct front *f, struct retention *retention);
 void rewind_free(struct rewind *r);
 /* Records a change, its readers and its end in the log. Call it every second, and when this replica begins to serve. */
 void rewind_on_second(struct rewind *r);
 
 /* Returns false, in constant time, unless the topic's queue exists and this group's readers are checked on it.
  * q->group is empty if the request names no group. *out borrows the request and the names. */
-bool rewind_find_reader(const struct front *f, const struct pending *request, const struct offset_name *q,
-                        struct rewind_reader *out);
+bool rewind_find_reader(const struct front *f, struct gather *gather, const struct pending *request,
+                        const struct offset_name *q, struct rewind_reader *out);
 /* The same for a light queue, which need not exist. */
 bool rewind_find_light_reader(const struct front *f, const struct pending *request, struct str group,
                               struct light_name name, struct rewind_reader *out);
 /* Finds where the topic's queue ended at the change. Without an offset, a group begins there: it may have lost its
  * offset with the old history. ERR_NOT_FOUND: this group is not checked on it. ERR_AGAIN: load row *offset first. */
-int rewind_start_offset(const struct front *f, const struct offset_name *q, uint64_t *offset) MUSTCHECK;
+int rewind_start_offset(const struct front *f, struct gather *gather, const struct offset_name *q,
+                        uint64_t *offset) MUSTCHECK;
 
 /* Returns rewind_pull.obeys for this request. */
 bool rewind_obeys(const struct request *req, const struct pull_order *order);

@@ -15,6 +15,7 @@
 
 struct stuck {
     const struct front *f;
+    const struct group_progress *group_progress;
     uint64_t begun_ms, count; /* of the last round */
     /* The round under way. */
     uint64_t span_ms; /* Since the round before. */
@@ -27,9 +28,9 @@ struct stuck {
 
 static void look_at_queue(struct stuck *s, const struct topic *t, uint32_t queue_id)
 {
-    struct lag lag = lag_of(s->f, str_of(s->group), t, queue_id);
+    struct lag lag = lag_of(s->group_progress, str_of(s->group), t, queue_id);
     if (lag.place.pop)
-        pop_progress_sample(s->f, str_of(s->group), t, &lag.place, s->span_ms);
+        pop_progress_sample(s->group_progress, str_of(s->group), t, &lag.place, s->span_ms);
     if (!lag_is_stuck(s->f, &lag))
         return;
     s->found++;
@@ -104,10 +105,11 @@ uint64_t stuck_count(const struct stuck *s)
     return s->count;
 }
 
-struct stuck *stuck_new(const struct front *f)
+struct stuck *stuck_new(const struct front *f, const struct group_progress *group_progress)
 {
     struct stuck *s = mem_new(1, sizeof *s);
     s->f = f;
+    s->group_progress = group_progress;
     s->work = (struct piecework){.next = next_piece, .drop = end_round, .arg = s};
     return s;
 }

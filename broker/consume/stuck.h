@@ -9,7 +9,9 @@
 
 #include "broker/context/context.h"
 
-struct stuck *stuck_new(const struct front *f);
+struct group_progress;
+
+struct stuck *stuck_new(const struct front *f, const struct group_progress *group_progress);
 void stuck_free(struct stuck *s); /* after pieces_release */
 
 /* Once a second: begins a round when one is due. */

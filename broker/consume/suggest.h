@@ -11,11 +11,14 @@
 
 #include "broker/context/context.h"
 
+struct replica_drain;
+
 #define SUGGEST_LEADER 0u
 
 /* For a consumer of this group that is at this position in the log, and whose queue has more. `zone` may be empty. */
-uint32_t suggest_broker(const struct front *f, struct str group, struct str zone, dl_pos_t position);
+uint32_t suggest_broker(const struct front *f, struct replica_drain *replica_drain, struct str group,
+                        struct str zone, dl_pos_t position);
 /* We lead, and this follower votes, answers and is up to date. */
-bool suggest_is_fit(const struct front *f, dl_peer_t peer);
+bool suggest_is_fit(const struct front *f, struct replica_drain *replica_drain, dl_peer_t peer);
 
 #endif

@@ -43,6 +43,9 @@
 
 struct deliver {
     struct front *f;
+    struct damage *damage;
+    const struct delay_levels *delays;
+    const struct transactions *transactions;
     struct timer timer;
     uint64_t timer_due_ms; /* wall clock; 0: not set */
     uint32_t under_way;    /* entries; while messages are being read, one more */
@@ -145,7 +148,7 @@ static void look_at_half(struct deliver *d, const struct half *h, struct message
 {
     if (m && half_is_hopeless(d->f, h)) {
         d->under_way++;
-        half_give_up(d->f, h, m, on_stored, d);
+        half_give_up(d->transactions, h, m, on_stored, d);
     } else {
         checks_add(&d->checks, h, m ? bytes : NULL, clock_wall_ms());
     }
@@ -205,7 +208,7 @@ static bool stays(const struct deliver *d, const struct due *row, const struct h
         return !delay_is_relative(m) || !clock_step_stamped(d->step, row->position, m->store_ms);
     if (h->checks == 0 && h->missed_ms == 0)
         return !clock_step_stamped(d->step, row->position, h->since_ms);
-    return !check_is_too_far(d->f, h, clock_wall_ms());
+    return !check_is_too_far(d->transactions, h, clock_wall_ms());
 }
 
 static void propose_all(struct deliver *d)
@@ -272,7 +275,7 @@ static void read_messages(struct deliver *d, uint32_t bytes)
         const struct half *h = state_half(state, d->rows[i].position);
         *r = (struct dl_range){state_lies_at(state, d->rows[i].position), d->rows[i].size,
                                d->bytes->data + at};
-        if (h && !check_needs_message(d->f, h))
+        if (h && !check_needs_message(d->transactions, h))
             r->len = 0;
         at += r->len;
     }
@@ -307,11 +310,11 @@ static bool has_row_before(const struct deliver *d, dl_pos_t position)
     return false;
 }
 
-static uint64_t longest_wait_ms(const struct front *f)
+static uint64_t longest_wait_ms(const struct front *f, const struct delay_levels *delays)
 {
     uint64_t ms = (uint64_t)f->settings->timer_max_s * 1000;
-    for (uint32_t i = 0; i < f->delays->count; i++)
-        ms = f->delays->ms[i] > ms ? f->delays->ms[i] : ms;
+    for (uint32_t i = 0; i < delays->count; i++)
+        ms = delays->ms[i] > ms ? delays->ms[i] : ms;
     return ms + LOOK_MS;
 }
 
@@ -331,7 +334,7 @@ static uint32_t find_due_before_step(struct deliver *d, uint64_t now_ms, uint64_
             d->count = 0;
             *next_ms = now_ms;
         } else if (due_ms == UINT64_MAX || old_ms <= now_ms ||
-                   old_ms - step->old_ms > longest_wait_ms(d->f)) {
+                   old_ms - step->old_ms > longest_wait_ms(d->f, d->delays)) {
             clock_steps_drop(&d->steps, i);
         } else if (due_ms - old_ms + now_ms < *next_ms) {
             *next_ms = due_ms - old_ms + now_ms;
@@ -373,9 +376,9 @@ void deliver_look(struct deliver *d)
         wait_until(d, head.due_ms, now_ms);
         return;
     }
-    if (now_ms >= d->damaged_until_ms || d->f->damage->repaired[DAMAGE_SEGMENT] > d->repairs)
+    if (now_ms >= d->damaged_until_ms || d->damage->repaired[DAMAGE_SEGMENT] > d->repairs)
         d->damaged_count = 0;
-    d->repairs = d->f->damage->repaired[DAMAGE_SEGMENT];
+    d->repairs = d->damage->repaired[DAMAGE_SEGMENT];
     d->step = NULL;
     uint32_t bytes = find_due(d, &(struct due){0}, now_ms, &next_ms);
     if (d->count == 0)
@@ -393,11 +396,16 @@ static void on_timer(void *arg)
     deliver_look(d);
 }
 
-struct deliver *deliver_new(struct front *f)
+struct deliver *deliver_new(struct front *f, struct damage *damage, const struct transactions *transactions,
+                            const struct delay_levels *delays)
 {
     struct deliver *d = mem_new(1, sizeof *d);
     d->f = f;
+    d->damage = damage;
+    d->delays = delays;
+    d->transactions = transactions;
     d->checks.f = f;
+    d->checks.transactions = transactions;
     d->most = ROWS_AT_ONCE;
     timer_init(&d->timer, f->loop, on_timer, d);
     return d;

@@ -4,8 +4,12 @@
 
 struct front;
 struct deliver;
+struct damage;
+struct delay_levels;
+struct transactions;
 
-struct deliver *deliver_new(struct front *f);
+struct deliver *deliver_new(struct front *f, struct damage *damage, const struct transactions *transactions,
+                            const struct delay_levels *delays);
 /* Node, store and workers have called back for the last time. */
 void deliver_free(struct deliver *d);
 /* The agenda may have changed, or this replica's office. Called often. */

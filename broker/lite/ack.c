@@ -93,6 +93,7 @@ struct renewing {
 
 struct ack {
     struct pending *request;
+    struct lite *lite;
     struct claim_key key; /* Only a change of an existing delivery has one. */
     struct renewing *renewing;
     Ledgermq__Command__LiteAck command;
@@ -147,10 +148,10 @@ static void on_applied(void *arg, int err, const struct dl_entry *e, const struc
 {
     struct ack *a = arg;
     struct pending *p = a->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     (void)e;
     if (a->renewing)
-        end_renewal(f->lite, a);
+        end_renewal(a->lite, a);
     if (!target_end_if_failed(p, err, r)) {
         struct remoting_out out;
         reply_begin(&p->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
@@ -168,7 +169,7 @@ static void on_applied(void *arg, int err, const struct dl_entry *e, const struc
 /* Returns false if the request was refused. */
 static bool read_handle(const struct request *req, struct ack *a)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct pop_handle handle;
     struct err err;
     if (pop_handle_parse(remoting_str(req->cmd, "extraInfo"), &handle, &err) != 0) {
@@ -199,7 +200,7 @@ static bool is_claimed(const struct lite *l, struct claim_key key)
 /* Returns false if the request was refused. */
 static bool read_change(const struct request *req, const struct binding *b, struct ack *a)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct lite_delivery *d = delivery_of(f, a);
     if (d)
         a->key = (struct claim_key){queue_of(f, a)->id, (uintptr_t)b->group};
@@ -212,7 +213,7 @@ static bool read_change(const struct request *req, const struct binding *b, stru
         return false;
     }
     /* The previous holder of a lite topic must not be able to extend the rest of its batch. Apply would allow that. */
-    if (d && (d->is_left_behind || is_claimed(f->lite, a->key))) {
+    if (d && (d->is_left_behind || is_claimed(a->lite, a->key))) {
         reply_code(&req->reply, RC_NO_MESSAGE,
                    "the receipt handle is stale: another pop has taken lite topic %s", a->name);
         return false;
@@ -229,7 +230,7 @@ static bool read_ack(const struct request *req, struct ack *a)
     struct light_name name;
     struct binding b;
     if (!target_read(req, &name) ||
-        !target_find_binding(req->user, &req->reply, remoting_str(req->cmd, "consumerGroup"),
+        !target_find_binding(req->context, &req->reply, remoting_str(req->cmd, "consumerGroup"),
                              remoting_str(req->cmd, "topic"), &b))
         return false;
     ENSURE(str_copy(name.name, a->name, sizeof a->name) &&
@@ -241,17 +242,18 @@ static bool read_ack(const struct request *req, struct ack *a)
     return read_handle(req, a) && (req->cmd->code == ACK_MESSAGE || read_change(req, &b, a));
 }
 
-static void serve(const struct request *req)
+static void serve(struct lite *lite, const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct ack *a = mem_new(1, sizeof *a);
+    a->lite = lite;
     if (!read_ack(req, a)) {
         free(a);
         return;
     }
     a->request = gate_keep(req);
     if (a->command.action == LITE_RENEW)
-        begin_renewal(f->lite, a);
+        begin_renewal(lite, a);
     const struct light_queue *q = queue_of(f, a);
     bool is_stored = a->command.offset >= light_min(f->state, q) && a->command.offset < light_end(q);
     if (a->command.action != LITE_ACK || !remoting_bool_or(req->cmd, FIELD_DEAD_LETTER, false) || !is_stored)
@@ -262,10 +264,10 @@ static void serve(const struct request *req)
         free(a);
 }
 
-bool lite_serves_ack(struct request *req)
+bool lite_serves_ack(struct lite *lite, struct request *req)
 {
     if (remoting_str(req->cmd, FIELD_LITE_TOPIC).len == 0)
         return false;
-    serve(req);
+    serve(lite, req);
     return true;
 }

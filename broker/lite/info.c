@@ -93,7 +93,7 @@ static bool write_topic_meta(struct answer *a)
 
 void lite_handle_broker_info(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct light_counts counts = light_counts(f->state);
     struct survey *s = answer_new(req, sizeof *s, write_topic_meta);
     struct jw *w = &s->answer.w;
@@ -113,7 +113,7 @@ void lite_handle_broker_info(struct request *req)
 /* Returns the parent topic that the field names, or NULL if the request was refused. */
 static const struct topic *find_parent(const struct request *req, const char *field)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str name = remoting_str(req->cmd, field);
     const struct topic *t = state_topic(f->state, name);
     if (!t)
@@ -165,7 +165,7 @@ static int64_t store_ms_at(const struct light_queue *q, uint64_t offset)
 
 void lite_handle_topic_info(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *t = find_parent(req, "parentTopic");
     if (!t)
         return;
@@ -201,19 +201,19 @@ void lite_handle_topic_info(struct request *req)
 
 void lite_handle_client_info(struct request *req)
 {
-    const struct front *f = req->user;
+    struct lite *lite = req->user;
     struct str group = remoting_str(req->cmd, "group");
     char client[CLIENT_ID_MAX + 1];
     struct binding b;
-    if (!target_find_binding(f, &req->reply, group, remoting_str(req->cmd, "parentTopic"), &b))
+    if (!target_find_binding(lite->f, &req->reply, group, remoting_str(req->cmd, "parentTopic"), &b))
         return;
     if (!client_id_shorten(remoting_str(req->cmd, "clientId"), client)) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "clientId is missing or invalid");
         return;
     }
     const struct lite_client *c =
-        lite_client_find(light_group_find(f->state, b.topic->uid, group), str_of(client));
-    uint64_t idle_ms = readers_idle_ms(f->lite->readers, b.topic->uid, group, str_of(client));
+        lite_client_find(light_group_find(lite->f->state, b.topic->uid, group), str_of(client));
+    uint64_t idle_ms = readers_idle_ms(lite->readers, b.topic->uid, group, str_of(client));
     int64_t left = remoting_i64_or(req->cmd, "maxCount", LISTED_DEFAULT);
     struct bld body = bld_of(BODY_MAX);
     struct jw w = jw_of(&body);
@@ -318,7 +318,7 @@ static bool write_group_lag(struct answer *a)
 
 static void reply_topic_lag(const struct request *req, const struct binding *b, struct str lite_topic)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str group = str_of(b->group->name);
     const struct light_queue *q = light_find(f->state, (struct light_name){b->topic->uid, lite_topic});
     struct lag lag = lag_of(f->state, q, group);
@@ -343,7 +343,7 @@ static void reply_topic_lag(const struct request *req, const struct binding *b, 
 /* Finds the parent of the request's group. Returns false if the request was refused. */
 static bool find_own_binding(const struct request *req, struct binding *b)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str group = remoting_str(req->cmd, "group");
     const struct group *g = state_group(f->state, group);
     struct lite_group_config config = lite_group_config(g);
@@ -356,7 +356,7 @@ static bool find_own_binding(const struct request *req, struct binding *b)
 
 void lite_handle_group_info(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str lite_topic = remoting_str(req->cmd, FIELD_LITE_TOPIC);
     struct binding b;
     if (!find_own_binding(req, &b))
@@ -383,10 +383,10 @@ void lite_handle_group_info(struct request *req)
 /* The hints of all the group's clients are made anew, whichever client the request names. */
 void lite_handle_trigger(struct request *req)
 {
-    const struct front *f = req->user;
+    struct lite *lite = req->user;
     struct binding b;
     if (!find_own_binding(req, &b))
         return;
-    readers_on_change(f->lite->readers, (struct light_name){b.topic->uid, STR("")}, str_of(b.group->name));
+    readers_on_change(lite->readers, (struct light_name){b.topic->uid, STR("")}, str_of(b.group->name));
     reply_ok(&req->reply);
 }

@@ -33,6 +33,7 @@ struct tallies {
 
 struct lag_counter {
     const struct front *f;
+    struct lite *lite;
     struct timer timer;
     struct tallies last, next;
     enum { PASS_GROUPS, PASS_ROWS, PASS_TOPICS } pass;
@@ -224,7 +225,7 @@ static void finish_tally(const struct lag_counter *c, struct tally *tally)
     if (lag->place.end > 0 && is_online(c->f, lag))
         lag->place.still_ms = MAX(tally->moved_ms, tally->lag.ready_ms) + c->steps / STEPS_PER_MS;
     if (!before || memcmp(&before->lag.place, &lag->place, sizeof lag->place) != 0)
-        flows_touch(c->f->flows, lag->topic_uid);
+        flows_touch(c->lite->flows, lag->topic_uid);
 }
 
 static void end_round(struct lag_counter *c)
@@ -233,7 +234,7 @@ static void end_round(struct lag_counter *c)
         finish_tally(c, &c->next.items[i]);
     for (uint32_t i = 0; i < c->last.count; i++)
         if (!find_tally(&c->next, c->last.items[i].lag.topic_uid, c->last.items[i].lag.group))
-            flows_touch(c->f->flows, c->last.items[i].lag.topic_uid);
+            flows_touch(c->lite->flows, c->last.items[i].lag.topic_uid);
     free(c->last.items);
     c->last = c->next;
     c->next = (struct tallies){0};
@@ -267,22 +268,23 @@ static void on_timer(void *arg)
     timer_start(&c->timer, 1);
 }
 
-const struct lite_lag *lite_lag_after(const struct front *f, uint32_t topic_uid, const char *group)
+const struct lite_lag *lite_lag_after(struct lite *lite, uint32_t topic_uid, const char *group)
 {
-    const struct tallies *list = &f->lite->lag_counter->last;
+    const struct tallies *list = &lite->lag_counter->last;
     for (uint32_t i = index_after(list, topic_uid, group); i < list->count; i++) {
         const struct lite_lag *lag = &list->items[i].lag;
-        const struct topic *parent = state_topic_by_uid(f->state, lag->topic_uid);
-        if (parent && !state_has_offsets(f->state, str_of(lag->group), parent))
+        const struct topic *parent = state_topic_by_uid(lite->f->state, lag->topic_uid);
+        if (parent && !state_has_offsets(lite->f->state, str_of(lag->group), parent))
             return lag;
     }
     return NULL;
 }
 
-struct lag_counter *lag_counter_new(const struct front *f)
+struct lag_counter *lag_counter_new(const struct front *f, struct lite *lite)
 {
     struct lag_counter *c = mem_new(1, sizeof *c);
     c->f = f;
+    c->lite = lite;
     timer_init(&c->timer, f->loop, on_timer, c);
     timer_start(&c->timer, PAUSE_MS);
     return c;

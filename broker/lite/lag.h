@@ -12,6 +12,8 @@
 #include "broker/state/state.h"
 #include "common/protocol/changes.h"
 
+struct lite;
+
 struct lite_lag {
     uint32_t topic_uid;
     char group[GROUP_NAME_MAX + 1];
@@ -19,11 +21,11 @@ struct lite_lag {
     struct place place; /* All its lite topics, as one queue from offset 0 on. */
 };
 
-struct lag_counter *lag_counter_new(const struct front *f);
+struct lag_counter *lag_counter_new(const struct front *f, struct lite *lite);
 void lag_counter_free(struct lag_counter *c);
 
 /* Returns the first result of the last round after this one, in the order of topic uid and group, or NULL. Its topic
  * exists, and the group has no offsets on that topic's own queues. It is lent for this turn of the loop. */
-const struct lite_lag *lite_lag_after(const struct front *f, uint32_t topic_uid, const char *group);
+const struct lite_lag *lite_lag_after(struct lite *lite, uint32_t topic_uid, const char *group);
 
 #endif

@@ -11,7 +11,7 @@ static void on_change(void *arg, struct light_name name, struct str group)
     struct lite *l = arg;
     const struct front *f = l->f;
     if (group.len == 0) {
-        hold_on_arrival(f->hold, name.name, name.topic_uid); /* See pull.c. */
+        hold_on_arrival(l->hold, name.name, name.topic_uid); /* See pull.c. */
     } else if (name.name.len > 0) {
         /* This starts the invisible time on followers, too, so that a failover does not prolong it. */
         struct light_progress p = light_progress(f->state, light_find(f->state, name), group);
@@ -42,16 +42,27 @@ static void on_displaced(void *arg, const struct lite_client *c, struct str lite
     remoting_put_str(&out, FIELD_LITE_TOPIC, lite_topic);
     remoting_put_str(&out, "consumerGroup", group);
     remoting_put_str(&out, "clientId", member ? member->full_id : client);
-    push_oneway(f->pushes, to, &out, STR(""));
+    push_oneway(l->pushes, to, &out, STR(""));
 }
 
-struct lite *lite_new(const struct front *f)
+struct lite *lite_new(const struct front *f, struct flows *flows, struct hold *hold, struct pushes *pushes,
+                      struct rewind *rewind, struct retention *retention,
+                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker,
+                      const struct pulling *pulling)
 {
     struct lite *l = mem_new(1, sizeof *l);
     l->f = f;
-    l->readers = lite_readers_new(f);
-    l->sweeper = sweeper_new(f, l->readers);
-    l->lag_counter = lag_counter_new(f);
+    l->flows = flows;
+    l->hold = hold;
+    l->pushes = pushes;
+    l->rewind = rewind;
+    l->retention = retention;
+    l->group_progress = group_progress;
+    l->reader_tracker = reader_tracker;
+    l->pulling = pulling;
+    l->readers = lite_readers_new(f, l);
+    l->sweeper = sweeper_new(f, l, l->readers);
+    l->lag_counter = lag_counter_new(f, l);
     light_watch(f->state, (struct light_watcher){on_change, on_displaced, l});
     return l;
 }

@@ -5,8 +5,20 @@
 #include "broker/consume/pull.h"
 #include "broker/context/context.h"
 
-/* Starts to watch the state and to sweep it. Call it once f->hold exists. */
-struct lite *lite_new(const struct front *f);
+struct flows;
+struct group_progress;
+struct hold;
+struct pulling;
+struct pushes;
+struct reader_tracker;
+struct retention;
+struct rewind;
+
+/* Starts to watch the state and to sweep it. */
+struct lite *lite_new(const struct front *f, struct flows *flows, struct hold *hold, struct pushes *pushes,
+                      struct rewind *rewind, struct retention *retention,
+                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker,
+                      const struct pulling *pulling);
 /* Call it after proposals_free and hold_free. */
 void lite_free(struct lite *l);
 
@@ -24,11 +36,11 @@ void lite_handle_trigger(struct request *req);
  * request is about a light queue. */
 
 /* An acknowledgement, or a change of the invisible time. */
-bool lite_serves_ack(struct request *req);
+bool lite_serves_ack(struct lite *lite, struct request *req);
 /* A pull. */
-bool light_serves_pull(struct request *req, const struct pull_order *order);
+bool light_serves_pull(struct lite *lite, struct request *req, const struct pull_order *order);
 /* A request for a queue's bounds, an offset by time, or a group's offset; a commit; or the deletion of a topic. */
-bool light_serves_queue(struct request *req);
+bool light_serves_queue(struct lite *lite, struct request *req);
 /* A reset or clone of this group's offsets, also on the parent topic of a lite group. */
 bool light_serves_reset(struct request *req, struct str group);
 

@@ -61,17 +61,17 @@ void light_commit(const struct front *f, struct pending *p, struct light_name na
     }
 }
 
-uint64_t light_limit_commit(const struct request *req, struct light_name name, struct str group,
-                            uint64_t offset)
+uint64_t light_limit_commit(struct lite *lite, const struct request *req, struct light_name name,
+                            struct str group, uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct rewind_reader reader;
     return rewind_find_light_reader(f, req->kept, group, name, &reader)
-               ? rewind_limit_commit(f->rewind, &reader, req, offset)
+               ? rewind_limit_commit(lite->rewind, &reader, req, offset)
                : offset;
 }
 
-static void update_offset(struct request *req, struct light_name name)
+static void update_offset(struct lite *lite, struct request *req, struct light_name name)
 {
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct group undefined;
@@ -80,39 +80,42 @@ static void update_offset(struct request *req, struct light_name name)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "commitOffset is missing or no number");
     else if (offset < 0)
         reply_ok(&req->reply);
-    else if (light_limit_commit(req, name, group, (uint64_t)offset) != (uint64_t)offset)
+    else if (light_limit_commit(lite, req, name, group, (uint64_t)offset) != (uint64_t)offset)
         reply_code(&req->reply, RC_PULL_OFFSET_MOVED, REWIND_REFUSAL);
     else if (target_find_group(req, name, group, &undefined))
-        light_commit(req->user, gate_keep(req), name, group, (uint64_t)offset);
+        light_commit(req->context, gate_keep(req), name, group, (uint64_t)offset);
 }
 
 /* Answers with an offset, and notes it for rewind.h, because the consumer may start pulling there. */
-static void reply_offset(const struct request *req, struct light_name name, uint64_t offset)
+static void reply_offset(struct lite *lite, const struct request *req, struct light_name name,
+                         uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct rewind_reader reader;
     if (rewind_find_light_reader(f, req->kept, STR(""), name, &reader))
-        rewind_on_told(f->rewind, &reader, offset);
+        rewind_on_told(lite->rewind, &reader, offset);
     reply_field(&req->reply, "offset", (int64_t)offset);
 }
 
-static void query_offset(const struct request *req, struct light_name name, const struct light_queue *q)
+static void query_offset(struct lite *lite, const struct request *req, struct light_name name,
+                         const struct light_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct light_progress p = light_progress(f->state, q, group);
     struct rewind_reader reader;
     if (rewind_find_light_reader(f, req->kept, group, name, &reader))
-        rewind_on_offset_query(f->rewind, &reader, p.is_stored);
+        rewind_on_offset_query(lite->rewind, &reader, p.is_stored);
     if (p.version > 0 || remoting_bool_or(req->cmd, "setZeroIfNotFound", true))
-        reply_offset(req, name, p.offset);
+        reply_offset(lite, req, name, p.offset);
     else
         reply_code(&req->reply, RC_QUERY_NOT_FOUND, "the group has no offset on this light queue");
 }
 
-static void search_offset(const struct request *req, struct light_name name, const struct light_queue *q)
+static void search_offset(struct lite *lite, const struct request *req, struct light_name name,
+                          const struct light_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str boundary = remoting_str(req->cmd, "boundaryType");
     bool is_upper = str_starts(boundary, "U") || str_starts(boundary, "u");
     int64_t ms;
@@ -123,10 +126,10 @@ static void search_offset(const struct request *req, struct light_name name, con
     uint64_t offset = light_offset_at_time(f->state, q, (uint64_t)MAX(ms, 0) + (is_upper ? 1 : 0));
     if (is_upper && offset > light_min(f->state, q))
         offset--;
-    reply_offset(req, name, offset);
+    reply_offset(lite, req, name, offset);
 }
 
-static void delete_queue(const struct request *req, struct light_name name)
+static void delete_queue(struct lite *lite, const struct request *req, struct light_name name)
 {
     char text[TOPIC_NAME_MAX + 1];
     ENSURE(str_copy(name.name, text, sizeof text));
@@ -137,14 +140,14 @@ static void delete_queue(const struct request *req, struct light_name name)
     Ledgermq__Command__LightSweep sweep = LEDGERMQ__COMMAND__LIGHT_SWEEP__INIT;
     sweep.queues = &list;
     sweep.n_queues = 1;
-    sweep.swept_ms = sweep_time_ms(req->user);
-    reader_tracker_before_delete(req->user);
+    sweep.swept_ms = sweep_time_ms(req->context);
+    reader_tracker_before_delete(lite->reader_tracker);
     gate_propose_command(req, CMD_LIGHT_SWEEP, &sweep.base);
 }
 
-bool light_serves_queue(struct request *req)
+bool light_serves_queue(struct lite *lite, struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int32_t code = req->cmd->code;
     struct light_name name;
     if (!target_is_light(req) || (code == DELETE_TOPIC_IN_BROKER && state_level(f->state) < LEVEL_POP))
@@ -154,20 +157,20 @@ bool light_serves_queue(struct request *req)
     const struct light_queue *q = light_find(f->state, name);
     uint64_t min = light_min(f->state, q);
     if (code == DELETE_TOPIC_IN_BROKER)
-        delete_queue(req, name);
+        delete_queue(lite, req, name);
     else if (remoting_i64_or(req->cmd, "queueId", -1) != 0)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "queueId must be 0: a light queue has no other");
     else if (code == UPDATE_CONSUMER_OFFSET)
-        update_offset(req, name);
+        update_offset(lite, req, name);
     else if (code == QUERY_CONSUMER_OFFSET)
-        query_offset(req, name, q);
+        query_offset(lite, req, name, q);
     else if (code == SEARCH_OFFSET_BY_TIMESTAMP)
-        search_offset(req, name, q);
+        search_offset(lite, req, name, q);
     else if (code == GET_EARLIEST_MSG_STORETIME)
         reply_field(&req->reply, "timestamp",
                     min < light_end(q) ? (int64_t)light_row_at(q, min).store_ms : -1);
     else
-        reply_offset(req, name, code == GET_MIN_OFFSET ? min : light_end(q));
+        reply_offset(lite, req, name, code == GET_MIN_OFFSET ? min : light_end(q));
     return true;
 }
 
@@ -191,7 +194,7 @@ static void on_reset(struct pending *p, int err, const struct dl_entry *e, const
 /* An empty name stands for all lite topics of the parent. */
 static void reset(const struct request *req, struct light_name name, struct str group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct remoting_cmd *cmd = req->cmd;
     int64_t offset = remoting_i64_or(cmd, "offset", -1), ms = 0;
     bool is_whole = name.name.len == 0;
@@ -225,7 +228,7 @@ static void reset(const struct request *req, struct light_name name, struct str 
 
 bool light_serves_reset(struct request *req, struct str group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct light_name name;
     if (target_is_light(req)) {
         if (target_read(req, &name))

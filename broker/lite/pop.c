@@ -39,6 +39,7 @@ struct round {
 struct pop {
     struct held held; /* first: hold.c gives it back */
     const struct front *f;
+    struct lite *lite;
     struct pending *request;
     uint32_t topic_uid, count_max, invisible_ms;
     int64_t attempts_max; /* 0: as the group says */
@@ -70,10 +71,10 @@ static struct claim *claim(struct pop *p, const struct binding *b, const struct 
         p->round = mem_new(1, sizeof *p->round);
     struct claim *c = &p->round->claims[p->round->claim_count], *other;
     c->key = (struct claim_key){q->id, (uintptr_t)b->group};
-    HASH_FIND(hh, p->f->lite->claims, &c->key, sizeof c->key, other);
+    HASH_FIND(hh, p->lite->claims, &c->key, sizeof c->key, other);
     if (other)
         return NULL;
-    HASH_ADD(hh, p->f->lite->claims, key, sizeof c->key, c);
+    HASH_ADD(hh, p->lite->claims, key, sizeof c->key, c);
     ENSURE(str_copy(light_name_of(q).name, c->name, sizeof c->name));
     p->round->claim_count++;
     return c;
@@ -84,10 +85,10 @@ static struct light_name name_of(const struct pop *p, const struct claim *c)
     return (struct light_name){p->topic_uid, str_of(c->name)};
 }
 
-/* Gives the group's readers their hints back. front_on_applied or the hold's next tick wakes their pops. */
+/* Gives the group's readers their hints back. EVENT_RESUME or the hold's next tick wakes their pops. */
 static void release_claims(struct pop *p)
 {
-    struct lite *l = p->f->lite;
+    struct lite *l = p->lite;
     for (uint32_t i = 0; i < p->round->claim_count; i++) {
         struct claim *c = &p->round->claims[i];
         ENSURE(l->claims);
@@ -123,8 +124,8 @@ static void respond(const struct pop *p, int32_t code, const char *remark, struc
 static void note_failure(const struct pop *p, int err, uint64_t offset, const char *why)
 {
     if (err == ERR_DAMAGED || err == ERR_IO || err == ERR_TOO_LARGE)
-        failures_note(p->f, (struct group_queue){str_of(p->group), p->topic_uid, FAILURES_LITE_QUEUE}, offset,
-                      why);
+        failures_note(p->lite->group_progress,
+                      (struct group_queue){str_of(p->group), p->topic_uid, FAILURES_LITE_QUEUE}, offset, why);
 }
 
 static void on_read(void *arg, int err, struct buf *body)
@@ -134,7 +135,7 @@ static void on_read(void *arg, int err, struct buf *body)
     if (read->passed < read->count)
         note_failure(p, read->err, read->items[read->passed].offset, "the log cannot be read");
     if (body) {
-        flows_on_get(p->f->flows, p->topic_uid, str_of(p->group),
+        flows_on_get(p->lite->flows, p->topic_uid, str_of(p->group),
                      (struct amount){p->round->read.found, body->len, 1});
         respond(p, RC_SUCCESS, "FOUND", body);
     } else if (err == 0) {
@@ -310,7 +311,7 @@ static bool take_ready(struct pop *p, const struct binding *b, struct reader *re
         }
         /* A renewal that is applied first cancels a delivery, but not a dead letter. */
         if (!is_lost && is_running_out(p, b, first, 0) &&
-            lite_is_being_renewed(p->f->lite, (struct claim_key){q->id, (uintptr_t)b->group}))
+            lite_is_being_renewed(p->lite, (struct claim_key){q->id, (uintptr_t)b->group}))
             continue;
         struct claim *c = claim(p, b, q);
         if (!c)
@@ -364,7 +365,7 @@ static void run(struct pop *p)
         return;
     }
     p->topic_uid = b.topic->uid;
-    struct reader *reader = readers_get(f->lite->readers, &b, str_of(p->client));
+    struct reader *reader = readers_get(p->lite->readers, &b, str_of(p->client));
     if (!reader) {
         respond(p, RC_POLLING_FULL, "there are too many lite consumers", NULL);
         end(p);
@@ -414,14 +415,17 @@ static bool read_pop(const struct request *req, struct pop *p)
 
 void lite_handle_pop(struct request *req)
 {
-    const struct front *f = req->user;
+    struct lite *lite = req->user;
+    const struct front *f = lite->f;
     struct pop *p = mem_new(1, sizeof *p);
     if (!level_require(req, LEVEL_POP, "a lite topic") || !read_pop(req, p)) {
         free(p);
         return;
     }
-    reader_tracker_on_topic(f, str_of(p->group), state_topic(f->state, str_of(p->topic)), STR(""));
+    reader_tracker_on_topic(lite->reader_tracker, str_of(p->group), state_topic(f->state, str_of(p->topic)),
+                            STR(""));
     p->f = f;
+    p->lite = lite;
     if (state_level(f->state) >= LEVEL_READERS)
         p->attempt_id = attempt_id_of(remoting_str(req->cmd, "attemptId"));
     p->request = gate_keep(req);

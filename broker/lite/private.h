@@ -9,6 +9,14 @@
 
 struct lite {
     const struct front *f;
+    struct flows *flows;
+    struct hold *hold;
+    struct pushes *pushes;
+    struct rewind *rewind;
+    struct retention *retention;
+    const struct group_progress *group_progress;
+    struct reader_tracker *reader_tracker;
+    const struct pulling *pulling;
     struct readers *readers;
     struct sweeper *sweeper;
     struct lag_counter *lag_counter;
@@ -32,7 +40,7 @@ struct claim {
 };
 
 /* ---- sweep.c ---- */
-struct sweeper *sweeper_new(const struct front *f, struct readers *readers);
+struct sweeper *sweeper_new(const struct front *f, struct lite *lite, struct readers *readers);
 void sweeper_free(struct sweeper *s);
 /* Returns LightSweep.swept_ms. It is 0 below LEVEL_READERS, because older replicas stop at an unknown field. */
 uint64_t sweep_time_ms(const struct front *f);
@@ -49,8 +57,8 @@ bool lite_has_dead_letter_topic(const struct front *f, struct pending *p, const 
 
 /* ---- offsets.c ---- */
 /* Returns how far this request's commit counts. */
-uint64_t light_limit_commit(const struct request *req, struct light_name name, struct str group,
-                            uint64_t offset);
+uint64_t light_limit_commit(struct lite *lite, const struct request *req, struct light_name name,
+                            struct str group, uint64_t offset);
 /* Proposes the group's offset, unless it has that one. A kept request, if `p` is not NULL, is answered and ended. */
 void light_commit(const struct front *f, struct pending *p, struct light_name name, struct str group,
                   uint64_t offset);

@@ -19,6 +19,7 @@
 struct light_pull {
     struct held held; /* first: hold.c gives it back */
     const struct front *f;
+    struct lite *lite;
     struct pending *request;
     void (*done)(struct pending *p, const struct pull_result *result);
     struct filter *filter;
@@ -52,7 +53,7 @@ static void respond(struct light_pull *p, enum pull_status status, const char *r
     const struct light_queue *q = light_find(p->f->state, p->name);
     struct rewind_reader reader;
     if (rewind_find_light_reader(p->f, p->request, str_of(p->group), p->name, &reader))
-        rewind_on_pulled(p->f->rewind, &reader, next);
+        rewind_on_pulled(p->lite->rewind, &reader, next);
     p->done(p->request, &(struct pull_result){.status = status,
                                               .reason = reason,
                                               .next_offset = next,
@@ -103,7 +104,7 @@ static void read_messages(struct light_pull *p, const struct light_queue *q)
 static void wait_for_messages(struct light_pull *p)
 {
     bool may_wait = loop_now_ms(p->f->loop) < p->held.until_ms;
-    int rc = may_wait ? hold_add(p->f->hold, &p->held, p->name.name, p->name.topic_uid) : ERR_TIMEOUT;
+    int rc = may_wait ? hold_add(p->lite->hold, &p->held, p->name.name, p->name.topic_uid) : ERR_TIMEOUT;
     if (rc == ERR_TIMEOUT) {
         respond(p, PULL_NOTHING_NEW, p->offset > 0 ? "OFFSET_OVERFLOW_ONE" : "NO_MESSAGE_IN_QUEUE",
                 (uint64_t)p->offset, NULL);
@@ -124,7 +125,7 @@ static bool was_rewound(struct light_pull *p, const struct light_queue *q)
     struct rewind_pull pull = {(uint64_t)p->offset, light_end(q), p->commits, p->obeys,
                                !p->obeys,           p->prefetches};
     uint64_t back_to;
-    enum rewind_verdict verdict = rewind_judge_pull(p->f->rewind, &reader, pull, &back_to);
+    enum rewind_verdict verdict = rewind_judge_pull(p->lite->rewind, &reader, pull, &back_to);
     if (verdict == REWIND_WAIT) {
         p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + REWIND_WAIT_MS);
         wait_for_messages(p);
@@ -173,10 +174,10 @@ static void on_wake(struct held *w, enum hold_end why)
 }
 
 /* Returns false if the request was refused, or starts over. */
-static bool is_allowed(struct request *req, const struct pull_order *o, struct light_name name,
-                       struct filter **filter)
+static bool is_allowed(struct lite *lite, struct request *req, const struct pull_order *o,
+                       struct light_name name, struct filter **filter)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct group undefined;
     const struct group *g = target_find_group(req, name, o->group, &undefined);
     const struct topic *parent = name.topic_uid != 0 ? state_topic_by_uid(f->state, name.topic_uid) : NULL;
@@ -189,7 +190,7 @@ static bool is_allowed(struct request *req, const struct pull_order *o, struct l
     } else if (!o->has_expression && !group_name_ok(o->group)) {
         reply_code(&req->reply, RC_SUBSCRIPTION_NOT_EXIST,
                    "group %s cannot send heartbeats, so its pulls must carry their subscription", g->name);
-    } else if (pull_find_filter(req, o, g, filter)) {
+    } else if (pull_find_filter(lite->pulling, req, o, g, filter)) {
         if (!filter_sql(*filter))
             return true;
         filter_free(*filter);
@@ -199,9 +200,9 @@ static bool is_allowed(struct request *req, const struct pull_order *o, struct l
     return false;
 }
 
-bool light_serves_pull(struct request *req, const struct pull_order *o)
+bool light_serves_pull(struct lite *lite, struct request *req, const struct pull_order *o)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct pending *kept = req->kept;
     struct light_name name;
     struct filter *filter;
@@ -211,15 +212,15 @@ bool light_serves_pull(struct request *req, const struct pull_order *o)
         gate_again(gate_keep(req));
         return true;
     }
-    if (!target_read(req, &name) || !is_allowed(req, o, name, &filter))
+    if (!target_read(req, &name) || !is_allowed(lite, req, o, name, &filter))
         return true;
-    if (reader_tracker_holds_pull(req, o->group, name.topic_uid, name.name)) {
+    if (reader_tracker_holds_pull(lite->reader_tracker, req, o->group, name.topic_uid, name.name)) {
         filter_free(filter);
         return true;
     }
-    reader_tracker_on_light(f, o->group, name.topic_uid, name.name);
+    reader_tracker_on_light(lite->reader_tracker, o->group, name.topic_uid, name.name);
     if (o->commits && o->commit_offset >= 0 && !req->repeated && !standby_is_on(f->settings, f->state)) {
-        uint64_t offset = light_limit_commit(req, name, o->group, (uint64_t)o->commit_offset);
+        uint64_t offset = light_limit_commit(lite, req, name, o->group, (uint64_t)o->commit_offset);
         if (offset != REWIND_NO_COMMIT)
             light_commit(f, NULL, name, o->group, offset);
     }
@@ -228,6 +229,7 @@ bool light_serves_pull(struct request *req, const struct pull_order *o)
            str_copy(o->group, p->group, sizeof p->group));
     metric_add(&f->counters->pulls, 1);
     p->f = f;
+    p->lite = lite;
     p->prefetches = o->rebalances;
     p->obeys = rewind_obeys(req, o);
     p->rewind_status = rewind_status(req, o, false);

@@ -1,6 +1,7 @@
 /* readers.c - see readers.h. */
 #include "broker/lite/readers.h"
 
+#include "broker/lite/private.h"
 #include "broker/request/gate.h"
 #include "broker/state/base/attempt_id.h"
 #include "common/base/mem.h"
@@ -45,6 +46,7 @@ struct reader {
 
 struct readers {
     const struct front *f;
+    struct lite *lite;
     struct reader *table;
     LIST_HEAD(, reader) wildcards;
     LIST_HEAD(hint_list, hint) by_attempt[ATTEMPT_BUCKETS];
@@ -135,18 +137,18 @@ static void update_hint(struct reader *r, struct str name, bool may_overflow)
         h->is_ready = true;
         TAILQ_INSERT_TAIL(&r->ready, h, link);
         r->ready_count++;
-        hold_on_arrival(f->hold, HOLD_TOPIC, r->serial);
+        hold_on_arrival(r->all->lite->hold, HOLD_TOPIC, r->serial);
     }
 }
 
 static void on_visible(void *arg)
 {
     struct hint *h = arg;
-    const struct front *f = h->reader->all->f;
-    if (f->stopped)
+    const struct lite *lite = h->reader->all->lite; /* The update may free `h`. */
+    if (lite->f->stopped)
         return;
     update_hint(h->reader, str_of(h->name), true);
-    hold_run(f->hold);
+    hold_run(lite->hold);
 }
 
 static void scan_some(struct reader *r)
@@ -173,7 +175,7 @@ static void on_scan_timer(void *arg)
     if (f->stopped || !r->scan.is_running)
         return;
     scan_some(r);
-    hold_run(f->hold);
+    hold_run(r->all->lite->hold);
 }
 
 static const struct lite_client *client_of(const struct reader *r)
@@ -218,7 +220,7 @@ void reader_put_back(struct reader *r, const struct light_queue *q)
     h->is_ready = true;
     TAILQ_INSERT_HEAD(&r->ready, h, link);
     r->ready_count++;
-    hold_on_arrival(r->all->f->hold, HOLD_TOPIC, r->serial);
+    hold_on_arrival(r->all->lite->hold, HOLD_TOPIC, r->serial);
 }
 
 struct light_queue *reader_next_lost(struct reader *r, uint64_t attempt_id, struct light_progress *progress)
@@ -241,7 +243,7 @@ struct light_queue *reader_next_lost(struct reader *r, uint64_t attempt_id, stru
 
 int reader_hold(const struct reader *r, struct held *w)
 {
-    return hold_add(r->all->f->hold, w, HOLD_TOPIC, r->serial);
+    return hold_add(r->all->lite->hold, w, HOLD_TOPIC, r->serial);
 }
 
 /* ---- readers ---- */
@@ -383,10 +385,11 @@ void readers_expire(struct readers *all)
     remove_idle(all, gate_role(all->f->gate)->serving ? READER_IDLE_MS : 0);
 }
 
-struct readers *lite_readers_new(const struct front *f)
+struct readers *lite_readers_new(const struct front *f, struct lite *lite)
 {
     struct readers *all = mem_new(1, sizeof *all);
     all->f = f;
+    all->lite = lite;
     return all;
 }
 

@@ -16,8 +16,9 @@
     180000u /* A client that neither pops nor repeats its subscriptions for so long has gone. */
 
 struct reader;
+struct lite;
 
-struct readers *lite_readers_new(const struct front *f);
+struct readers *lite_readers_new(const struct front *f, struct lite *lite);
 void lite_readers_free(struct readers *all);
 
 /* Returns the client's reader, and notes that the client is alive. NULL: there are READERS_MAX. Only a leader calls

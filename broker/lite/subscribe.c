@@ -73,10 +73,10 @@ static bool read_option(const struct request *req, const struct json *option, st
     return false;
 }
 
-static bool read_subscriber(const struct request *req, const struct json *element, bool adds,
-                            struct binding *b, struct change *c)
+static bool read_subscriber(struct lite *lite, const struct request *req, const struct json *element,
+                            bool adds, struct binding *b, struct change *c)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!target_find_binding(f, &req->reply, json_get_str(element, "group"), json_get_str(element, "topic"),
                              b) ||
         (adds && !target_may_consume(f, &req->reply, b)))
@@ -85,7 +85,7 @@ static bool read_subscriber(const struct request *req, const struct json *elemen
         reply_code(&req->reply, RC_INVALID_PARAMETER, "clientId is missing or invalid");
         return false;
     }
-    struct reader *reader = adds ? readers_get(f->lite->readers, b, str_of(c->client)) : NULL;
+    struct reader *reader = adds ? readers_get(lite->readers, b, str_of(c->client)) : NULL;
     if (adds && !reader) {
         reply_code(&req->reply, RC_LITE_SUBSCRIPTION_QUOTA_EXCEEDED, "there are %u lite consumers",
                    READERS_MAX);
@@ -128,15 +128,16 @@ static void plan_difference(const struct state *s, const struct lite_client *cli
 }
 
 /* Returns false if the request was refused. */
-static bool plan_change(const struct request *req, const struct json *element, struct change *c)
+static bool plan_change(struct lite *lite, const struct request *req, const struct json *element,
+                        struct change *c)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     Ledgermq__Command__LiteSubscribe *cmd = &c->command;
     struct str action = json_get_str(element, "action");
     bool adds_some = str_is(action, "PARTIAL_ADD"), lists_all = str_is(action, "COMPLETE_ADD");
     struct binding b;
     ledgermq__command__lite_subscribe__init(cmd);
-    if (!read_subscriber(req, element, adds_some || lists_all, &b, c) ||
+    if (!read_subscriber(lite, req, element, adds_some || lists_all, &b, c) ||
         !read_names(req, json_get(element, "liteTopicSet"), c))
         return false;
     const struct lite_client *client =
@@ -147,9 +148,11 @@ static bool plan_change(const struct request *req, const struct json *element, s
         return false;
     }
     if (adds_some || lists_all) {
-        reader_tracker_on_light(f, str_of(c->group), cmd->topic_uid, STR(READER_ALL_LITE_TOPICS));
+        reader_tracker_on_light(lite->reader_tracker, str_of(c->group), cmd->topic_uid,
+                                STR(READER_ALL_LITE_TOPICS));
         for (uint32_t i = 0; i < c->name_count && !b.config.wildcard; i++)
-            reader_tracker_on_light(f, str_of(c->group), cmd->topic_uid, str_of(c->names[i]));
+            reader_tracker_on_light(lite->reader_tracker, str_of(c->group), cmd->topic_uid,
+                                    str_of(c->names[i]));
     }
     if (adds_some) {
         cmd->add = copy_names(c, &cmd->n_add);
@@ -178,7 +181,7 @@ static bool changes_anything(const struct change *c)
 
 static void propose_changes(const struct request *req, struct change *changes, uint32_t count)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint32_t entries = 0;
     for (uint32_t i = 0; i < count; i++)
         entries += changes_anything(&changes[i]) ? 1 : 0;
@@ -192,7 +195,7 @@ static void propose_changes(const struct request *req, struct change *changes, u
             propose_command(f->proposals, CMD_LITE_SUBSCRIBE, &changes[i].command.base, joint_done, joint);
 }
 
-static void serve_list(const struct request *req, const struct json *list)
+static void serve_list(struct lite *lite, const struct request *req, const struct json *list)
 {
     uint32_t count = json_count(list), planned = 0;
     if (count == 0 || count > CHANGES_MAX) {
@@ -201,7 +204,7 @@ static void serve_list(const struct request *req, const struct json *list)
         return;
     }
     struct change *changes = mem_new(count, sizeof *changes);
-    for (const struct json *n = list->first; n && plan_change(req, n, &changes[planned]); n = n->next)
+    for (const struct json *n = list->first; n && plan_change(lite, req, n, &changes[planned]); n = n->next)
         planned++;
     if (planned == count)
         propose_changes(req, changes, count);
@@ -212,6 +215,7 @@ static void serve_list(const struct request *req, const struct json *list)
 
 void lite_handle_subscriptions(struct request *req)
 {
+    struct lite *lite = req->user;
     struct json_doc *doc;
     struct err err;
     if (!level_require(req, LEVEL_POP, "a lite topic"))
@@ -220,6 +224,6 @@ void lite_handle_subscriptions(struct request *req)
         reply_code(&req->reply, RC_ILLEGAL_OPERATION, "the body: %s", err.text);
         return;
     }
-    serve_list(req, json_get(json_root(doc), "subscriptionSet"));
+    serve_list(lite, req, json_get(json_root(doc), "subscriptionSet"));
     json_free(doc);
 }

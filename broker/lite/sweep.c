@@ -20,6 +20,7 @@
 
 struct sweeper {
     const struct front *f;
+    struct lite *lite;
     struct readers *readers;
     struct timer queues_timer, clients_timer;
     uint32_t bucket;
@@ -125,7 +126,7 @@ static bool sweep_some(struct sweeper *s, uint32_t end)
     Ledgermq__Command__LightSweep sweep = LEDGERMQ__COMMAND__LIGHT_SWEEP__INIT;
     sweep.queues = list;
     sweep.swept_ms = sweep_time_ms(s->f);
-    s->expiry = retention_expiry(s->f->retention);
+    s->expiry = retention_expiry(s->lite->retention);
     memset(s->parents, 0, sizeof s->parents);
     if (s->bucket == 0)
         list_wildcards(s);
@@ -145,7 +146,7 @@ static bool sweep_some(struct sweeper *s, uint32_t end)
         }
     }
     if (sweep.n_queues > 0) {
-        reader_tracker_before_delete(s->f);
+        reader_tracker_before_delete(s->lite->reader_tracker);
         propose_command(s->f->proposals, CMD_LIGHT_SWEEP, &sweep.base, on_swept, s);
     }
     free(items);
@@ -193,10 +194,11 @@ static void on_clients_timer(void *arg)
     timer_start(&s->clients_timer, CLIENTS_PERIOD_MS);
 }
 
-struct sweeper *sweeper_new(const struct front *f, struct readers *readers)
+struct sweeper *sweeper_new(const struct front *f, struct lite *lite, struct readers *readers)
 {
     struct sweeper *s = mem_new(1, sizeof *s);
     s->f = f;
+    s->lite = lite;
     s->readers = readers;
     timer_init(&s->queues_timer, f->loop, on_queues_timer, s);
     timer_init(&s->clients_timer, f->loop, on_clients_timer, s);

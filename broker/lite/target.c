@@ -11,7 +11,7 @@
 
 bool target_is_light(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, "topic");
     return remoting_str(req->cmd, FIELD_LITE_TOPIC).len > 0 ||
            (str_starts(topic, LIGHT_PREFIX) && !state_topic(f->state, topic));
@@ -19,7 +19,7 @@ bool target_is_light(const struct request *req)
 
 bool target_read(const struct request *req, struct light_name *name)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, "topic"), lite_topic = remoting_str(req->cmd, FIELD_LITE_TOPIC);
     if (!level_require(req, LEVEL_POP, "a light queue"))
         return false;
@@ -46,7 +46,7 @@ bool target_read(const struct request *req, struct light_name *name)
 const struct group *target_find_group(struct request *req, struct light_name name, struct str group,
                                       struct group *undefined)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (name.topic_uid != 0 || !str_starts(group, LIGHT_PREFIX) || state_group(f->state, group) ||
         (group_name_ok(group) && state_level(f->state) < LEVEL_STATIC))
         return front_find_group(f, req, group);

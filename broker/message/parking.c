@@ -7,6 +7,7 @@
 
 #include "broker/state/static/static.h"
 #include "broker/state/tables/resizes.h"
+#include "common/base/mem.h"
 #include "common/protocol/added_properties.h"
 #include "common/protocol/codes.h"
 #include "dledger/core/epoch.h"
@@ -244,4 +245,12 @@ bool unpark_message(struct message *m)
     m->topic = topic;
     m->queue_id = (int32_t)queue_id;
     return true;
+}
+
+struct delay_levels *delay_levels_new(const char *text)
+{
+    struct delay_levels *levels = mem_new(1, sizeof *levels);
+    if (*text)
+        ENSURE(delay_levels_read(text, levels, NULL) == 0);
+    return levels;
 }

@@ -24,6 +24,8 @@ struct delay_levels {
 };
 /* ERR_INVALID names the wrong one. */
 int delay_levels_read(const char *text, struct delay_levels *out, struct err *err) MUSTCHECK;
+/* Returns the levels of a setting that settings_group has checked, for free. An empty text has none. */
+struct delay_levels *delay_levels_new(const char *text);
 
 struct delay {
     uint64_t due_ms; /* wall clock; 0: deliver at once */

@@ -8,6 +8,7 @@
 #ifndef BROKER_FRONT_UNIQUE_H
 #define BROKER_FRONT_UNIQUE_H
 
+#include <netinet/in.h>
 #include <stdint.h>
 
 #define UNIQUE_CHARS 32u
@@ -20,5 +21,7 @@ struct unique {
 
 /* Write the next name and a NUL to `text`, which has UNIQUE_CHARS + 1 bytes. */
 void unique_next(struct unique *u, char *text);
+/* Returns the source of this process, for free. Without an IPv4 address, a checksum of `address` names the host. */
+struct unique *unique_new(struct in_addr own_ip, const char *address, uint64_t started_ms);
 
 #endif

@@ -33,7 +33,7 @@ static const char *fault_of(const struct front *f, enum migration_op_kind kind, 
 /* Checks the records, and fills the command's lists. Returns false if the request was refused. */
 static bool read_records(const struct request *req, Ledgermq__Command__MigrationAppend *append)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct migration_op op;
     for (struct rd left = rd_of(req->cmd->body.p, req->cmd->body.len); rd_left(&left) > 0;) {
         ENSURE(migration_op_next(&left, &op) == 0);
@@ -83,7 +83,7 @@ static void on_applied(struct pending *p, int err, const struct dl_entry *e, con
     (void)e;
     if (gate_reply_if_failed(&p->reply, err, NULL))
         return;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     const struct migration_state *m = state_migration(f->state);
     struct remoting_out out;
     reply_begin(&p->reply, &out, r->code, str_of(r->remark));
@@ -95,7 +95,8 @@ static void on_applied(struct pending *p, int err, const struct dl_entry *e, con
 
 void migration_handle_append(struct request *req)
 {
-    const struct front *f = req->user;
+    struct disk_space_watch *disk_space = req->user;
+    const struct front *f = req->context;
     uint64_t queue_offsets[MIGRATION_BATCH_OPS], check_times_ms[MIGRATION_BATCH_OPS];
     Ledgermq__Command__MigrationAppend append = LEDGERMQ__COMMAND__MIGRATION_APPEND__INIT;
     append.queue_offsets = queue_offsets;
@@ -115,7 +116,7 @@ void migration_handle_append(struct request *req)
     const char *why;
     if (migration_ops_count(req->cmd->body, &count, &err) != 0)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
-    else if (append.to != append.from && disk_space_is_short(f->disk_space, &why))
+    else if (append.to != append.from && disk_space_is_short(disk_space, &why))
         reply_code(&req->reply, RC_SYSTEM_ERROR, "the broker's disk is full: %s", why);
     else if (read_records(req, &append))
         gate_propose(req, CMD_MIGRATION_APPEND, pack(f, &append, req->cmd->body), on_applied);

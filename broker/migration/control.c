@@ -51,8 +51,8 @@ static void put_group(struct jw *w, const struct front *f)
     jw_put_cstr(w, "leader", f->address);
     jw_put_array(w, "replicas");
     jw_cstr(w, f->address);
-    for (uint32_t i = 0; f->replica_address && i < f->members->count; i++) {
-        struct str address = f->replica_address(f->replica_arg, f->members->id[i]);
+    for (uint32_t i = 0; i < f->members->count; i++) {
+        struct str address = front_replica_address(f, f->members->id[i]);
         if (f->members->id[i] != f->self && address.len > 0)
             jw_str(w, address);
     }
@@ -88,7 +88,7 @@ static void reply_status(const struct front *f, const struct reply_to *to)
 
 void migration_handle_status(struct request *req)
 {
-    reply_status(req->user, &req->reply);
+    reply_status(req->context, &req->reply);
 }
 
 /* ---- changes ---- */
@@ -152,12 +152,12 @@ static void on_changed(struct pending *p, int err, const struct dl_entry *e, con
 {
     (void)e;
     if (!gate_reply_if_failed(&p->reply, err, r))
-        reply_status(p->user, &p->reply);
+        reply_status(p->context, &p->reply);
 }
 
 void migration_handle_change(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     Ledgermq__Command__MigrationChange change = LEDGERMQ__COMMAND__MIGRATION_CHANGE__INIT;
     if (level_require(req, LEVEL_MIGRATION, "a migration") && read_change(req, &change))
         gate_propose(req, CMD_MIGRATION_CHANGE, propose_pack(f->proposals, &change.base), on_changed);

@@ -48,7 +48,7 @@ static void put_queue(struct page *p)
 
 void migration_list_light_queues(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint64_t term = state_place(f->state).term;
     struct str text = remoting_str(req->cmd, "cursor");
     int64_t given_term = 0, bucket = 0;

@@ -76,7 +76,7 @@ static bool still_waits(const struct state *state, const struct due *row)
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     struct listing *l = arg;
-    const struct front *f = l->request->user;
+    const struct front *f = l->request->context;
     (void)m;
     bool waits = still_waits(f->state, &l->cursor);
     if (waits && err == 0) {
@@ -119,7 +119,7 @@ static bool is_full(const struct front *f, const struct listing *l)
 static bool step(void *arg)
 {
     struct listing *l = arg;
-    const struct front *f = l->request->user;
+    const struct front *f = l->request->context;
     if (!gate_can_read(f->gate)) {
         finish(l, gate_again);
         return false;
@@ -147,7 +147,7 @@ void migration_handle_pending(struct request *req)
         migration_list_light_queues(req);
         return;
     }
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str text = remoting_str(req->cmd, "cursor");
     struct due cursor = {.half = true};
     if (text.len > 0 && !parse_cursor(text, &cursor)) {

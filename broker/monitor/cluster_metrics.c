@@ -20,6 +20,7 @@
 
 struct cluster_metrics {
     const struct front *f;
+    struct cluster *cluster;
     const char *labels;
     struct bld *out; /* during a scrape */
 };
@@ -62,18 +63,17 @@ void cluster_metrics_print(struct cluster_metrics *m, struct bld *out)
     const struct front *f = m->f;
     m->out = out;
     metrics_family(out, SILENT, "1 for each nameserver that does not answer this broker", METRIC_GAUGE);
-    if (f->visit_silent_nameservers)
-        f->visit_silent_nameservers(f->register_arg, print_nameserver, m);
+    front_visit_silent_nameservers(f, print_nameserver, m);
     if (!gate_role(f->gate)->serving)
         return;
     metrics_family(out, LAG, "time since a group last had this group's catalogue, by member and state",
                    METRIC_GAUGE);
-    member_status_visit(f, print_member_status, m);
+    member_status_visit(f, m->cluster, print_member_status, m);
     metrics_family(out, STRANGERS,
                    "1 for each group in the routes that has this cluster's name and is not of it",
                    METRIC_GAUGE);
-    member_status_visit(f, print_stranger, m);
-    const struct difference_counts *counts = difference_counter_read(cluster_difference_counter(f->cluster));
+    member_status_visit(f, m->cluster, print_stranger, m);
+    const struct difference_counts *counts = difference_counter_read(cluster_difference_counter(m->cluster));
     metrics_family(out, DIFFERENCES, "settings in which the groups differ; up to 20 are named", METRIC_GAUGE);
     for (uint32_t i = 0; i < counts->named_count; i++)
         metrics_value(out, DIFFERENCES, m->labels, counts->named[i], 1);
@@ -83,10 +83,12 @@ void cluster_metrics_print(struct cluster_metrics *m, struct bld *out)
     metrics_value(out, DISABLED, m->labels, "", counts->disabled);
 }
 
-struct cluster_metrics *cluster_metrics_new(const struct front *f, const char *labels)
+struct cluster_metrics *cluster_metrics_new(const struct front *f, struct cluster *cluster,
+                                            const char *labels)
 {
     struct cluster_metrics *m = mem_new(1, sizeof *m);
     m->f = f;
+    m->cluster = cluster;
     m->labels = labels;
     return m;
 }

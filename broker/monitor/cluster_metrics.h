@@ -9,8 +9,11 @@
 
 #include "broker/context/context.h"
 
+struct cluster;
+
 /* `labels` is put on each series, and must outlive the result. */
-struct cluster_metrics *cluster_metrics_new(const struct front *f, const char *labels);
+struct cluster_metrics *cluster_metrics_new(const struct front *f, struct cluster *cluster,
+                                            const char *labels);
 void cluster_metrics_print(struct cluster_metrics *m, struct bld *out);
 void cluster_metrics_free(struct cluster_metrics *m);
 

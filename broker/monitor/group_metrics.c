@@ -17,6 +17,7 @@
 
 struct printing {
     const struct front *f;
+    const struct delay_levels *delays;
     const struct state *state;
     struct bld *out;
     const char *ours;
@@ -40,7 +41,7 @@ static void print_waiting(const struct printing *p)
     for (uint32_t level = 1; level <= PARKING_LEVELS_MAX; level++) {
         char own[OWN_LABEL_MAX];
         uint32_t count = state_waiting(p->state, level);
-        if (count == 0 && level > p->f->delays->count)
+        if (count == 0 && level > p->delays->count)
             continue;
         snprintf(own, sizeof own, "delay_level=\"%u\"", level);
         metrics_value(p->out, name, p->rocketmq, own, count);
@@ -200,9 +201,10 @@ void group_metrics_labels(const struct settings *s, char labels[GROUP_LABELS_MAX
              s->cluster_name, s->broker_name, s->broker_name);
 }
 
-void group_metrics_print(const struct front *f, const char *labels, struct bld *out)
+void group_metrics_print(const struct front *f, struct stuck *stuck, const struct delay_levels *delays,
+                         const char *labels, struct bld *out)
 {
-    struct printing p = {.f = f, .state = f->state, .out = out, .ours = labels};
+    struct printing p = {.f = f, .delays = delays, .state = f->state, .out = out, .ours = labels};
     uint64_t now_ms = clock_wall_ms();
     if (!gate_role(f->gate)->serving)
         return;
@@ -217,5 +219,5 @@ void group_metrics_print(const struct front *f, const char *labels, struct bld *
     print_totals(&p);
     print_light_queues(&p);
     print_one(&p, "ledgermq_stuck_queues", "queues on which a consumer group has not moved for queueStuckMs",
-              METRIC_GAUGE, stuck_count(f->stuck));
+              METRIC_GAUGE, stuck_count(stuck));
 }

@@ -71,7 +71,7 @@ static void on_groupz(void *user, const struct http_query *query, struct http_an
 {
     const struct health *h = user;
     (void)query;
-    answer_probe(answer, group_address_refusal(h->parts.group_address));
+    answer_probe(answer, group_address_refusal(h->parts.ports.group_address));
 }
 
 static void on_leaderz(void *user, const struct http_query *query, struct http_answer *answer)
@@ -104,14 +104,13 @@ static void on_stopz(void *user, const struct http_query *query, struct http_ans
     struct stop_probe *probe = mem_new(1, sizeof *probe);
     probe->answer = http_postpone(answer);
     LIST_INSERT_HEAD(&h->stop_probes, probe, link);
-    can_stop_ask(h->parts.front, on_can_stop, probe);
+    can_stop_ask(h->parts.raft_status, on_can_stop, probe);
 }
 
-static const char *why_not_ready(void *arg)
+const char *health_why_not_ready(struct health *h)
 {
-    struct health *h = arg;
-    return is_ready(h->parts.front, h->parts.registrar, h->not_ready)
-               ? group_address_trouble(h->parts.group_address)
+    return is_ready(h->parts.front, h->parts.damage, h->parts.replica_drain, h->parts.registrar, h->not_ready)
+               ? group_address_trouble(h->parts.ports.group_address)
                : h->not_ready;
 }
 
@@ -119,8 +118,8 @@ static void on_readyz(void *user, const struct http_query *query, struct http_an
 {
     struct health *h = user;
     (void)query;
-    answer_probe(answer, why_not_ready(h));
-    const char *damaged = damage_now(h->parts.front->damage);
+    answer_probe(answer, health_why_not_ready(h));
+    const char *damaged = damage_now(h->parts.damage);
     if (damaged)
         bld_fmt(&answer->body, "damaged: %s\n", damaged);
     if (registrar_has_alarm(h->parts.registrar))
@@ -149,8 +148,9 @@ static uint64_t resident_bytes(void)
 
 static uint32_t connections(const struct health_parts *parts)
 {
-    return listener_conns(parts->clients) + (parts->fast ? listener_conns(parts->fast) : 0) +
-           group_address_conns(parts->group_address);
+    return listener_conns(parts->ports.clients) +
+           (parts->ports.fast ? listener_conns(parts->ports.fast) : 0) +
+           group_address_conns(parts->ports.group_address);
 }
 
 /* A figure that is computed when asked for. */
@@ -169,7 +169,7 @@ static void print_gauges(struct health *h, struct bld *out)
     dl_node_status(f->node, &s);
     dl_store_view(f->store, &v);
     dl_store_space(f->store, &space);
-    struct messaging_stats grpc = messaging_stats(h->parts.messaging);
+    struct messaging_stats grpc = messaging_stats(h->parts.ports.messaging);
     const struct migration_state *migration = state_migration(f->state);
     const struct gauge gauges[] = {
         {"ledgermq_role", "0 follower, 1 precandidate, 2 candidate, 3 leader", METRIC_GAUGE, s.core.role},
@@ -196,7 +196,7 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_elections_total", "times this replica stood for election", METRIC_COUNTER,
          s.core.elections},
         {"ledgermq_leader_changes_total", "leaders that this replica has seen after the first",
-         METRIC_COUNTER, f->leaders->changes},
+         METRIC_COUNTER, h->parts.leaders->changes},
         {"ledgermq_tails_in_doubt_total", "recoveries after a majority lost power with ASYNC_FLUSH",
          METRIC_COUNTER, dl_node_counters(f->node)->tails_in_doubt},
         {"ledgermq_history_changed_timestamp_seconds",
@@ -212,11 +212,11 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_disk_bytes", "size of the log's disk", METRIC_GAUGE, space.used + space.available},
         {"ledgermq_last_backup_timestamp_seconds",
          "when the last completed backup of this replica began; 0: never", METRIC_GAUGE,
-         *f->last_backup_ms / 1000},
+         *h->parts.last_backup_ms / 1000},
         {"ledgermq_log_appended_bytes_total", "bytes appended", METRIC_COUNTER, v.appended_bytes},
         {"ledgermq_fsyncs_total", "fdatasyncs of the log", METRIC_COUNTER, v.fsyncs},
         {"ledgermq_group_address_active", "1 when connections to the group address may come to this replica",
-         METRIC_GAUGE, !group_address_refusal(h->parts.group_address)},
+         METRIC_GAUGE, !group_address_refusal(h->parts.ports.group_address)},
         {"ledgermq_connections", "open connections of clients, on the fast port too", METRIC_GAUGE,
          connections(&h->parts)},
         {"ledgermq_clients", "members of producer and consumer groups", METRIC_GAUGE,
@@ -228,17 +228,17 @@ static void print_gauges(struct health *h, struct bld *out)
         {"ledgermq_grpc_calls_total", "gRPC calls", METRIC_COUNTER, metric_get(&f->counters->grpc_calls)},
         {"ledgermq_grpc_calls_failed_total", "gRPC calls that failed as a whole", METRIC_COUNTER,
          metric_get(&f->counters->grpc_failures)},
-        {"ledgermq_pulls_held", "pulls waiting in long polling", METRIC_GAUGE, hold_count(f->hold)},
+        {"ledgermq_pulls_held", "pulls waiting in long polling", METRIC_GAUGE, hold_count(h->parts.hold)},
         {"ledgermq_topics", "topics", METRIC_GAUGE, state_topic_count(f->state)},
         {"ledgermq_trace_messages_dropped_total", "client trace messages dropped by the rate or load limit",
          METRIC_COUNTER, metric_get(&f->counters->traces_dropped)},
         {"ledgermq_standby_fetched_bytes_total", "compressed log that this standby has fetched from voters",
          METRIC_COUNTER, metric_get(&f->counters->standby_fetched_bytes)},
-        {"ledgermq_requests_total", "requests of clients", METRIC_COUNTER, f->dispatch.requests},
+        {"ledgermq_requests_total", "requests of clients", METRIC_COUNTER, h->parts.dispatch->requests},
         {"ledgermq_requests_unknown_total", "requests with a code that is not supported", METRIC_COUNTER,
-         f->dispatch.unknown},
+         h->parts.dispatch->unknown},
         {"ledgermq_requests_malformed_total", "malformed frames that closed their connection", METRIC_COUNTER,
-         f->dispatch.malformed},
+         h->parts.dispatch->malformed},
         {"ledgermq_nameservers_registered", "nameservers that know this broker", METRIC_GAUGE,
          registrar_registered(h->parts.registrar)},
         {"ledgermq_nameservers_answering", "nameservers that answer this broker", METRIC_GAUGE,
@@ -274,7 +274,7 @@ static void print_gauges(struct health *h, struct bld *out)
 static void print_vacancy(const struct health *h, struct bld *out)
 {
     static const char name[] = "ledgermq_without_leader_seconds_total";
-    uint64_t vacant_ms = leaders_vacant_ms(h->parts.front->leaders, clock_wall_ms());
+    uint64_t vacant_ms = leaders_vacant_ms(h->parts.leaders, clock_wall_ms());
     metrics_family(out, name, "time without a known leader, since the first one", METRIC_COUNTER);
     bld_fmt(out, "%s{%s} %.3f\n", name, h->labels, (double)vacant_ms / 1000);
 }
@@ -305,15 +305,15 @@ static void print_awaited(const struct health *h, struct bld *out)
 {
     const struct front *f = h->parts.front;
     metrics_family(out, AWAITED_METRIC, "1: a producer's spool waits for this consumer group", METRIC_GAUGE);
-    pulls_each_awaited(f->pulls, loop_now_ms(f->loop), print_awaited_group, &(struct awaited_page){h, out});
+    pulls_each_awaited(h->parts.pulls, loop_now_ms(f->loop), print_awaited_group,
+                       &(struct awaited_page){h, out});
 }
 
-static void print_metrics(void *user, struct bld *out)
+void health_print_metrics(struct health *h, struct bld *out)
 {
-    struct health *h = user;
     struct front_counters *c = h->parts.front->counters;
     struct gate_counters *gate = gate_counters(h->parts.front->gate);
-    struct dl_peers *peers = h->parts.peers;
+    struct dl_peers *peers = h->parts.ports.peers;
     struct dl_peers_counters none = {0}, *p = peers ? dl_peers_counters(peers) : &none;
     const struct metric_row rows[] = {
         COUNTER("ledgermq_messages_in_total", "messages stored", &c->sends),
@@ -385,35 +385,38 @@ static void print_metrics(void *user, struct bld *out)
     print_vacancy(h, out);
     print_awaited(h, out);
     descriptors_metrics(out, "ledgermq", h->labels);
-    audit_print_metrics(h->parts.front->audit, out, "ledgermq", h->labels);
+    audit_print_metrics(h->parts.audit, out, "ledgermq", h->labels);
     metrics_print(out, rows, sizeof rows / sizeof rows[0], h->labels);
-    send_stages_print(h->parts.stages, h->labels, out);
+    send_stages_print(h->parts.ports.stages, h->labels, out);
     thread_meters_print(loop_meters(h->parts.front->loop), clock_mono_us(), h->labels, out);
-    retention_print_metrics(h->parts.front->retention, h->labels, out);
+    retention_print_metrics(h->parts.retention, h->labels, out);
     archive_print_metrics(h->parts.archive, h->labels, out);
-    damage_print_metrics(h->parts.front->damage, h->labels, out);
+    damage_print_metrics(h->parts.damage, h->labels, out);
     tls_metrics(out, h->labels);
     cluster_metrics_print(h->cluster_metrics, out);
-    group_metrics_print(h->parts.front, h->labels, out);
+    group_metrics_print(h->parts.front, h->parts.stuck, h->parts.delays, h->labels, out);
 }
 
 static void on_metrics(void *user, const struct http_query *query, struct http_answer *answer)
 {
     struct health *h = user;
-    print_metrics(h, &answer->body);
-    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_MAIN, query, answer);
+    health_print_metrics(h, &answer->body);
+    scrapes_begin(&h->scrapes, h->parts.front, h->parts.flows, h->parts.throttle, h->parts.slots,
+                  h->parts.lite, h->parts.group_progress, INVENTORY_MAIN, query, answer);
 }
 
 static void on_topics(void *user, const struct http_query *query, struct http_answer *answer)
 {
     struct health *h = user;
-    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_TOPICS, query, answer);
+    scrapes_begin(&h->scrapes, h->parts.front, h->parts.flows, h->parts.throttle, h->parts.slots,
+                  h->parts.lite, h->parts.group_progress, INVENTORY_TOPICS, query, answer);
 }
 
 static void on_queues(void *user, const struct http_query *query, struct http_answer *answer)
 {
     struct health *h = user;
-    scrapes_begin(&h->scrapes, h->parts.front, INVENTORY_QUEUES, query, answer);
+    scrapes_begin(&h->scrapes, h->parts.front, h->parts.flows, h->parts.throttle, h->parts.slots,
+                  h->parts.lite, h->parts.group_progress, INVENTORY_QUEUES, query, answer);
 }
 
 static const struct http_route routes[] = {
@@ -435,10 +438,7 @@ int health_open(const struct health_parts *parts, struct health **out, struct er
     struct health *h = *out = mem_new(1, sizeof *h);
     h->parts = *parts;
     health_labels(f->settings, f->self, h->labels);
-    h->cluster_metrics = cluster_metrics_new(f, h->labels);
-    f->why_not_ready = why_not_ready;
-    f->print_metrics = print_metrics;
-    f->ready_arg = h;
+    h->cluster_metrics = cluster_metrics_new(f, parts->cluster, h->labels);
     const struct settings *s = f->settings;
     if (strcmp(s->exporter_type, "PROM") != 0 && strcmp(s->exporter_type, "DISABLE") != 0)
         LOG_WARN("setting without effect here",
@@ -455,8 +455,6 @@ int health_open(const struct health_parts *parts, struct health **out, struct er
 
 void health_close(struct health *h)
 {
-    h->parts.front->why_not_ready = NULL;
-    h->parts.front->print_metrics = NULL;
     while (!LIST_EMPTY(&h->stop_probes))
         answer_stop_probe(LIST_FIRST(&h->stop_probes), "this replica is stopping");
     scrapes_release(&h->scrapes, h->parts.front);

@@ -27,6 +27,9 @@
 struct inventory {
     struct sheet sheet;
     const struct front *f;
+    struct flows *flows;
+    struct lite *lite;
+    const struct group_progress *group_progress;
     char labels[GROUP_LABELS_MAX];
     char only_topic[TOPIC_NAME_MAX + 1], only_group[GROUP_NAME_MAX + 1];
     void (*next)(struct inventory *v); /* NULL: all is counted */
@@ -65,7 +68,7 @@ static struct walk *ended(struct walk *w)
 
 static void catch_up(struct inventory *v)
 {
-    if (!flows_catch_up(v->f->flows))
+    if (!flows_catch_up(v->flows))
         v->next = next_topics;
 }
 
@@ -130,7 +133,7 @@ static struct place place_of(const struct inventory *v, const struct topic *t, c
                               .offset = end,
                               .end = end,
                               .pop = state_lease_queue(v->f->state, at_hand->group, t, queue_id) != NULL};
-    return lag_of(v->f, str_of(v->group), t, queue_id).place;
+    return lag_of(v->group_progress, str_of(v->group), t, queue_id).place;
 }
 
 static void add_place(struct inventory *v, const struct topic *t, const struct progress *at_hand,
@@ -185,7 +188,7 @@ static void begin_reader(struct inventory *v, const char *topic, const struct pr
 
 static void next_lite_group(struct inventory *v)
 {
-    const struct lite_lag *lag = lite_lag_after(v->f, v->lite_parent_uid, v->group);
+    const struct lite_lag *lag = lite_lag_after(v->lite, v->lite_parent_uid, v->group);
     if (!lag) {
         v->next = v->sheet.page == INVENTORY_MAIN ? next_consumers : NULL;
         return;
@@ -304,14 +307,25 @@ bool inventory_next(struct inventory *v, struct bld *out)
     return false;
 }
 
-struct inventory *inventory_new(const struct front *f, enum inventory_page page, struct str topic,
-                                struct str group)
+struct inventory *inventory_new(const struct front *f, struct flows *flows, struct throttle *throttle,
+                                struct slots *slots, struct lite *lite,
+                                const struct group_progress *group_progress, enum inventory_page page,
+                                struct str topic, struct str group)
 {
     struct inventory *v = mem_new(1, sizeof *v);
     group_metrics_labels(f->settings, v->labels);
     struct series *series = series_new((uint32_t)f->settings->metrics_series_max, v->labels);
-    v->sheet = (struct sheet){.f = f, .page = page, .series = series, .now_ms = clock_wall_ms()};
+    v->sheet = (struct sheet){.f = f,
+                              .flows = flows,
+                              .throttle = throttle,
+                              .slots = slots,
+                              .page = page,
+                              .series = series,
+                              .now_ms = clock_wall_ms()};
     v->f = f;
+    v->flows = flows;
+    v->lite = lite;
+    v->group_progress = group_progress;
     v->next = catch_up;
     ENSURE(str_copy(topic, v->only_topic, sizeof v->only_topic));
     ENSURE(str_copy(group, v->only_group, sizeof v->only_group));

@@ -9,12 +9,19 @@
 #include "broker/monitor/inventory_rows.h"
 
 struct inventory;
+struct flows;
+struct group_progress;
+struct lite;
+struct slots;
+struct throttle;
 
 /* Only of this topic and of this consumer group, where they are not empty; they must be possible names (names.h). */
-struct inventory *inventory_new(const struct front *f, enum inventory_page page, struct str topic,
-                                struct str group);
+struct inventory *inventory_new(const struct front *f, struct flows *flows, struct throttle *throttle,
+                                struct slots *slots, struct lite *lite,
+                                const struct group_progress *group_progress, enum inventory_page page,
+                                struct str topic, struct str group);
 /* Do the next piece; the last ones append to `out`. True: there is more to do. Tables may change in between. */
 bool inventory_next(struct inventory *v, struct bld *out);
-void inventory_free(struct inventory *v); /* at any time before front_release */
+void inventory_free(struct inventory *v); /* at any time before modules_free */
 
 #endif

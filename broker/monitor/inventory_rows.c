@@ -36,7 +36,7 @@ static uint64_t age_ms(const struct sheet *s, uint64_t since_ms)
 
 static uint64_t last_hour(const struct sheet *s, const struct topic *t, struct str group)
 {
-    return flows_read(s->f->flows, t->uid, group, METER_HOUR).sum.messages;
+    return flows_read(s->flows, t->uid, group, METER_HOUR).sum.messages;
 }
 
 static bool is_system_group(const char *group)
@@ -136,7 +136,7 @@ void inventory_rows_of_topic(const struct sheet *s, const struct topic *t, const
     /* Delayed and half messages wait in such topics. They count once, when they reach their own. */
     if (front_is_unsendable_topic(s->f, str_of(t->name)))
         return;
-    const struct flow_total *in = flows_total(s->f->flows, t->uid, FLOWS_IN);
+    const struct flow_total *in = flows_total(s->flows, t->uid, FLOWS_IN);
     if (s->page == INVENTORY_MAIN) {
         if (in)
             offer_intake(s, t, in);
@@ -177,7 +177,7 @@ static void offer_output(const struct reader *r)
         COUNTER("rocketmq_throughput_out_total", "bytes given to the group"),
         {0},
     };
-    const struct flow_total *out = flows_total(r->sheet->f->flows, r->topic->uid, str_of(r->group));
+    const struct flow_total *out = flows_total(r->sheet->flows, r->topic->uid, str_of(r->group));
     if (out)
         offer_reader(r, families, (uint64_t[]){out->messages, out->bytes});
 }

@@ -21,6 +21,9 @@ enum inventory_page {
 
 struct sheet {
     const struct front *f;
+    struct flows *flows;
+    struct throttle *throttle;
+    struct slots *slots;
     enum inventory_page page;
     struct series *series;
     uint64_t now_ms; /* wall clock, as all times here; 0 means none */

@@ -30,6 +30,7 @@
 struct mirrors {
     struct job job; /* first */
     const struct front *f;
+    struct disk_space_watch *disk_space;
     struct worker *worker; /* NULL: stopped */
     struct timer pause;
     struct piecework work;
@@ -83,19 +84,19 @@ static void run_writing(struct job *job)
 /* ---- on the loop ---- */
 
 /* The last room on a disk is for the log. And a replica that replays its log would show old tables. */
-static bool may_write(const struct front *f)
+static bool may_write(const struct front *f, struct disk_space_watch *disk_space)
 {
     struct dl_node_status status;
     dl_node_status(f->node, &status);
     const char *why;
-    return (status.serving || !status.replaying) && !disk_space_is_short(f->disk_space, &why);
+    return (status.serving || !status.replaying) && !disk_space_is_short(disk_space, &why);
 }
 
 /* Begin the first file from m->at on that is out of date, or end the round. */
 static void go_on(void *arg)
 {
     struct mirrors *m = arg;
-    for (; m->at < MIRROR_FILES && may_write(m->f); m->at++) {
+    for (; m->at < MIRROR_FILES && may_write(m->f, m->disk_space); m->at++) {
         m->edition = mirror_files[m->at].edition(m->f) + 1;
         if (m->edition == m->written[m->at])
             continue;
@@ -153,11 +154,12 @@ static void on_written(struct job *job)
     go_on(m);
 }
 
-struct mirrors *mirrors_new(const struct front *f, struct worker *worker)
+struct mirrors *mirrors_new(const struct front *f, struct disk_space_watch *disk_space, struct worker *worker)
 {
     struct mirrors *m = mem_new(1, sizeof *m);
     m->job = (struct job){.run = run_writing, .done = on_written};
     m->f = f;
+    m->disk_space = disk_space;
     m->worker = worker;
     m->work = (struct piecework){.next = make_piece, .arg = m};
     m->chunk = bld_of(FRONT_BODY_MAX);

@@ -9,11 +9,14 @@
 #include "broker/context/context.h"
 #include "common/runtime/worker.h"
 
+struct disk_space_watch;
+
 /* `worker` does the writing; it gets one job at a time. */
-struct mirrors *mirrors_new(const struct front *f, struct worker *worker);
+struct mirrors *mirrors_new(const struct front *f, struct disk_space_watch *disk_space,
+                            struct worker *worker);
 /* Before the worker goes: it gets no more jobs. NULL is allowed, also below. */
 void mirrors_stop(struct mirrors *m);
-/* After the worker's last report, and before the front goes. */
+/* After the worker's last report. */
 void mirrors_free(struct mirrors *m);
 
 #endif

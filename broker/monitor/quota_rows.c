@@ -18,13 +18,13 @@ void quota_rows_offer(const struct sheet *sheet, const struct quota *quota)
         GAUGE("ledgermq_quota_connections", "the user's counted connections to the leader"),
         COUNTER("ledgermq_quota_refused_sends_total", "sends over the quota's rates"),
         {0}};
-    struct throttle_totals totals = throttle_totals(sheet->f->throttle, quota);
+    struct throttle_totals totals = throttle_totals(sheet->throttle, quota);
     const uint64_t values[] = {quota->limits[QUOTA_MESSAGES],
                                quota->limits[QUOTA_BYTES],
                                quota->limits[QUOTA_CONNECTIONS],
                                totals.messages,
                                totals.bytes,
-                               slots_taken(sheet->f->slots, quota),
+                               slots_taken(sheet->slots, quota),
                                totals.refused_sends};
     char label[2 * QUOTA_SUBJECT_SIZE];
     metrics_escape_label(quota->subject, label);

@@ -32,7 +32,8 @@ static void without_leader(const struct front *f, bool joined, char why[READY_TE
 }
 
 /* There is one. What is missing here, or there, or NULL. */
-static const char *with_leader(const struct front *f, const struct registrar *r,
+static const char *with_leader(const struct front *f, struct damage *damage,
+                               struct replica_drain *replica_drain, const struct registrar *r,
                                const struct dl_node_status *s)
 {
     const struct gate_role *role = gate_role(f->gate);
@@ -40,14 +41,14 @@ static const char *with_leader(const struct front *f, const struct registrar *r,
     if (!s->core.joined)
         return "the store is new or fenced here: counts in no majority until it has caught up with the "
                "leader";
-    if (!leads && damage_now(f->damage))
+    if (!leads && damage_now(damage))
         return "the store is being repaired here";
     if (leads && !role->serving)
         return "leader, but its first entry is not applied yet";
     if (!leads && !f->transport->is_up(f->transport->impl, role->leader))
         return "the leader cannot be reached from here";
-    if (s->core.forgotten > 0 && f->damage->no_room[0] != '\0')
-        return f->damage->no_room;
+    if (s->core.forgotten > 0 && damage->no_room[0] != '\0')
+        return damage->no_room;
     if (s->core.forgotten > 0)
         return "behind the leader: needs a snapshot, because the leader has deleted the entries that it "
                "lacks";
@@ -55,7 +56,7 @@ static const char *with_leader(const struct front *f, const struct registrar *r,
         return "behind the leader: is catching up with the log";
     if (!leads && !members_is_voter(f->members, f->self) && !members_is_standby(f->members, f->self))
         return "not a voter yet: the leader promotes a new replica when it has caught up";
-    if (!leads && replica_drain_is_on(f->replica_drain, f->self))
+    if (!leads && replica_drain_is_on(replica_drain, f->self))
         return "this replica is drained: restart it, or run mqadmin drainReplica --cancel";
     if (!front_has_templates(f))
         return "the template topics are not made yet";
@@ -70,7 +71,8 @@ static const char *with_leader(const struct front *f, const struct registrar *r,
     return NULL;
 }
 
-bool is_ready(const struct front *f, const struct registrar *r, char why[READY_TEXT_MAX])
+bool is_ready(const struct front *f, struct damage *damage, struct replica_drain *replica_drain,
+              const struct registrar *r, char why[READY_TEXT_MAX])
 {
     struct dl_node_status s;
     dl_node_status(f->node, &s);
@@ -83,7 +85,7 @@ bool is_ready(const struct front *f, const struct registrar *r, char why[READY_T
         without_leader(f, s.core.joined, why);
         return false;
     }
-    const char *missing = with_leader(f, r, &s);
+    const char *missing = with_leader(f, damage, replica_drain, r, &s);
     if (missing)
         snprintf(why, READY_TEXT_MAX, "%s", missing);
     return !missing;

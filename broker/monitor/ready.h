@@ -15,9 +15,13 @@
 #include "broker/registration/register.h"
 #include "broker/request/forming.h"
 
+struct damage;
+struct replica_drain;
+
 #define READY_TEXT_MAX (FORMING_TEXT_MAX + 80)
 
 /* False: `why` says what is missing. Loop thread. */
-bool is_ready(const struct front *f, const struct registrar *r, char why[READY_TEXT_MAX]);
+bool is_ready(const struct front *f, struct damage *damage, struct replica_drain *replica_drain,
+              const struct registrar *r, char why[READY_TEXT_MAX]);
 
 #endif

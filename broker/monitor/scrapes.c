@@ -27,8 +27,9 @@ static struct scrape *free_place(struct scrapes *s)
     return NULL;
 }
 
-void scrapes_begin(struct scrapes *s, const struct front *f, enum inventory_page page,
-                   const struct http_query *query, struct http_answer *answer)
+void scrapes_begin(struct scrapes *s, const struct front *f, struct flows *flows, struct throttle *throttle,
+                   struct slots *slots, struct lite *lite, const struct group_progress *group_progress,
+                   enum inventory_page page, const struct http_query *query, struct http_answer *answer)
 {
     struct str topic = http_param(query, "topic"), group = http_param(query, "group");
     struct scrape *scrape = free_place(s);
@@ -40,9 +41,10 @@ void scrapes_begin(struct scrapes *s, const struct front *f, enum inventory_page
     } else if (!scrape) {
         http_refuse(answer, 503, "too many are asking for metrics at this moment");
     } else if (gate_role(f->gate)->serving) {
-        *scrape = (struct scrape){.inventory = inventory_new(f, page, topic, group),
-                                  .work = {.next = next_piece, .arg = scrape},
-                                  .answer = http_postpone(answer)};
+        *scrape = (struct scrape){
+            .inventory = inventory_new(f, flows, throttle, slots, lite, group_progress, page, topic, group),
+            .work = {.next = next_piece, .arg = scrape},
+            .answer = http_postpone(answer)};
         pieces_start(f->pieces, &scrape->work);
     }
 }

@@ -9,6 +9,12 @@
 #include "common/http/http.h"
 #include "common/runtime/pieces.h"
 
+struct flows;
+struct group_progress;
+struct lite;
+struct slots;
+struct throttle;
+
 #define SCRAPES_MAX 8u /* at a time; one more gets status 503 */
 
 /* Zeroed memory is none. */
@@ -22,8 +28,9 @@ struct scrapes {
 
 /* From a handler: the leader appends the page to what `answer` has, and sends it when that is done. The parameters
  * `topic` and `group` narrow it down; status 400 if they are no names. */
-void scrapes_begin(struct scrapes *s, const struct front *f, enum inventory_page page,
-                   const struct http_query *query, struct http_answer *answer);
+void scrapes_begin(struct scrapes *s, const struct front *f, struct flows *flows, struct throttle *throttle,
+                   struct slots *slots, struct lite *lite, const struct group_progress *group_progress,
+                   enum inventory_page page, const struct http_query *query, struct http_answer *answer);
 /* Those that wait get status 503. Before http_close. */
 void scrapes_release(struct scrapes *s, const struct front *f);
 

@@ -20,6 +20,7 @@
 /* One request of ack_messages or ack_dead_letter. */
 struct ack {
     struct pending *request;
+    struct pops *pops;
     ack_fn done;
     uint32_t count, undecided_runs;
     bool starts_over, is_refused;
@@ -34,6 +35,7 @@ struct run {
 
 struct change {
     struct pending *request;
+    struct pops *pops;
     struct pop_handle handle;
     void (*done)(struct pending *p, enum handle_verdict verdict, const struct pop_handle *handle);
     struct dispatcher *renews_in; /* It is NULL unless the handle is kept. */
@@ -95,7 +97,7 @@ static enum handle_verdict judge(const struct front *f, const struct pop_batch_a
 /* Returns false if the request was refused. */
 static bool may_begin(const struct request *req, size_t bytes)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!level_require(req, LEVEL_POP, "POP"))
         return false;
     if (!gate_is_full(f->gate, req->frame.len + bytes))
@@ -107,16 +109,17 @@ static bool may_begin(const struct request *req, size_t bytes)
 /* The entry was surely not stored, and the request may be repeated. */
 static bool is_lost(const struct pending *p, int err)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     return (err == ERR_NOT_LEADER || err == ERR_LOST) && loop_now_ms(f->loop) < p->deadline_ms;
 }
 
 /* ---- acks ---- */
 
-static struct ack *ack_new(const struct request *req, uint32_t count, ack_fn done)
+static struct ack *ack_new(struct pops *pops, const struct request *req, uint32_t count, ack_fn done)
 {
     struct ack *ack = mem_new(1, sizeof *ack + count * sizeof ack->results[0]);
     ack->request = gate_keep(req);
+    ack->pops = pops;
     ack->done = done;
     ack->count = count;
     ack->undecided_runs = 1; /* The caller holds this one until it has queued all others. */
@@ -140,10 +143,10 @@ static void end_run(struct ack *ack)
 /* A step has one outcome for all its messages. If it failed in part, those that still have a lease were refused. */
 static void judge_run(const struct run *run, const struct steps_result *result)
 {
-    const struct front *f = run->ack->request->user;
+    const struct front *f = run->ack->request->context;
     const struct topic *t = state_topic_by_uid(f->state, result->topic_uid);
     struct ack_result *results = &run->ack->results[run->first];
-    dispatcher_wake(dispatcher_find(f->pops, result->group, result->topic_uid));
+    dispatcher_wake(dispatcher_find(run->ack->pops, result->group, result->topic_uid));
     if (result->outcomes[0] == LEASE_DONE || result->outcomes[0] == LEASE_GONE)
         return;
     uint64_t cursor = 0;
@@ -180,14 +183,14 @@ static void queue_run(struct ack *ack, const struct pop_batch_ack *acks, uint32_
 {
     if (count == 0)
         return;
-    const struct front *f = ack->request->user;
+    const struct front *f = ack->request->context;
     const struct pop_batch_ack *first = &acks[end - count];
     struct lease_step step = {.kind = LEASE_ACK,
                               .queue_id = first->handle.queue_id,
                               .offset = first->handle.offset,
                               .count = count,
                               .pop_ms = first->handle.pop_time_ms};
-    steps_add(f->pops->steps, first->group, state_topic(f->state, first->topic)->uid, &step, 1,
+    steps_add(ack->pops->steps, first->group, state_topic(f->state, first->topic)->uid, &step, 1,
               on_run_decided, run_new(ack, end - count, count));
 }
 
@@ -197,17 +200,18 @@ static bool follows(const struct pop_batch_ack *a, const struct pop_batch_ack *b
            is_same_queue(a, b);
 }
 
-void ack_messages(struct request *req, const struct pop_batch_ack *acks, uint32_t count, ack_fn done)
+void ack_messages(struct pops *pops, struct request *req, const struct pop_batch_ack *acks, uint32_t count,
+                  ack_fn done)
 {
     if (!may_begin(req, count * sizeof(struct ack_result)))
         return;
-    struct ack *ack = ack_new(req, count, done);
+    struct ack *ack = ack_new(pops, req, count, done);
     struct lookup queue = {0};
     uint32_t run_count = 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct lease *lease;
         ack->results[i] = (struct ack_result){acks[i].handle.offset, acks[i].handle.queue_id,
-                                              judge(req->user, &acks[i], &queue, &lease)};
+                                              judge(req->context, &acks[i], &queue, &lease)};
         if (run_count > 0 && (!lease || !follows(&acks[i - 1], &acks[i]))) {
             queue_run(ack, acks, i, run_count);
             run_count = 0;
@@ -218,19 +222,19 @@ void ack_messages(struct request *req, const struct pop_batch_ack *acks, uint32_
     end_run(ack);
 }
 
-void ack_dead_letter(struct request *req, const struct pop_batch_ack *message, ack_fn done)
+void ack_dead_letter(struct pops *pops, struct request *req, const struct pop_batch_ack *message, ack_fn done)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!may_begin(req, 0))
         return;
-    struct ack *ack = ack_new(req, 1, done);
+    struct ack *ack = ack_new(pops, req, 1, done);
     struct lookup queue = {0};
     const struct lease *lease;
     ack->results[0] = (struct ack_result){message->handle.offset, message->handle.queue_id,
                                           judge(f, message, &queue, &lease)};
     if (lease) {
         struct run *run = run_new(ack, 0, 1);
-        struct dispatcher *d = dispatcher_get(f->pops, message->group, queue.topic);
+        struct dispatcher *d = dispatcher_get(pops, message->group, queue.topic);
         if (dead_letter_start(d, message->handle.queue_id, lease, on_run_decided, run) != 0) {
             reply_code(&req->reply, RC_SYSTEM_BUSY,
                        "%u messages are being moved to dead-letter queues already", DEAD_LETTERS_MAX);
@@ -248,7 +252,6 @@ static void on_changed(void *arg, const struct steps_result *result)
 {
     struct change *change = arg;
     struct pending *p = change->request;
-    const struct front *f = p->user;
     if (change->renews_in) {
         claims_remove_renewal(&change->renews_in->claims, change->handle.queue_id, change->handle.offset);
         change->renews_in->users--;
@@ -259,15 +262,15 @@ static void on_changed(void *arg, const struct steps_result *result)
         if (!gate_reply_if_failed(&p->reply, result->err, result->apply))
             change->done(p, result->outcomes[0] == LEASE_DONE ? HANDLE_ACCEPTED : HANDLE_STALE,
                          &change->handle);
-        dispatcher_wake(dispatcher_find(f->pops, result->group, result->topic_uid));
+        dispatcher_wake(dispatcher_find(change->pops, result->group, result->topic_uid));
         gate_end(p);
     }
     free(change);
 }
 
-void ack_change_invisible(struct request *req, const struct change_request *request)
+void ack_change_invisible(struct pops *pops, struct request *req, const struct change_request *request)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct pop_batch_ack *message = &request->message;
     if (!request->backs_off && (request->invisible_ms < 0 || request->invisible_ms > POP_INVISIBLE_MAX_MS)) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "invisibleTime is %lld, and must be from 0 to %u ms",
@@ -294,9 +297,10 @@ void ack_change_invisible(struct request *req, const struct change_request *requ
                             ? policy_retry_delay_ms(state_group(f->state, message->group), lease->attempt)
                             : (uint32_t)request->invisible_ms};
     struct change *change = mem_new(1, sizeof *change);
-    *change = (struct change){gate_keep(req), message->handle, request->done, NULL};
+    *change = (struct change){
+        .request = gate_keep(req), .pops = pops, .handle = message->handle, .done = request->done};
     if (request->keeps_handle) {
-        change->renews_in = dispatcher_get(f->pops, message->group, queue.topic);
+        change->renews_in = dispatcher_get(pops, message->group, queue.topic);
         change->renews_in->users++;
         claims_add_renewal(&change->renews_in->claims, step.queue_id, step.offset);
     }
@@ -304,5 +308,5 @@ void ack_change_invisible(struct request *req, const struct change_request *requ
     change->handle.pop_time_ms = MAX(step.pop_ms, step.new_pop_ms);
     change->handle.invisible_ms = step.invisible_ms;
     step.invisible_ms += step.invisible_ms > 0 ? STEPS_GRACE_MS : 0;
-    steps_add(f->pops->steps, message->group, queue.topic->uid, &step, 1, on_changed, change);
+    steps_add(pops->steps, message->group, queue.topic->uid, &step, 1, on_changed, change);
 }

@@ -10,6 +10,8 @@
 #include "broker/request/pending.h"
 #include "common/protocol/pop.h"
 
+struct pops;
+
 enum handle_verdict {
     HANDLE_ACCEPTED,
     HANDLE_STALE,
@@ -29,9 +31,11 @@ struct ack_result {
 typedef void (*ack_fn)(struct pending *p, const struct ack_result *results, uint32_t count);
 
 /* Acknowledges 1 to POP_BATCH_ACKS_MAX messages. A handle without a broker's name is taken for one of this broker. */
-void ack_messages(struct request *req, const struct pop_batch_ack *acks, uint32_t count, ack_fn done);
+void ack_messages(struct pops *pops, struct request *req, const struct pop_batch_ack *acks, uint32_t count,
+                  ack_fn done);
 /* Moves a message to the dead-letter queue, and so acknowledges it. */
-void ack_dead_letter(struct request *req, const struct pop_batch_ack *message, ack_fn done);
+void ack_dead_letter(struct pops *pops, struct request *req, const struct pop_batch_ack *message,
+                     ack_fn done);
 
 struct change_request {
     struct pop_batch_ack message;
@@ -44,6 +48,6 @@ struct change_request {
 };
 
 /* Makes a message visible again after the given time, counted from now. */
-void ack_change_invisible(struct request *req, const struct change_request *request);
+void ack_change_invisible(struct pops *pops, struct request *req, const struct change_request *request);
 
 #endif

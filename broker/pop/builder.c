@@ -121,7 +121,8 @@ static void on_rows_loaded(void *arg, int err)
                         ? state_load_failure(b->f->state, err)
                         : "the index cannot be read");
     if (err && err != ERR_BUSY)
-        failures_note(b->f, (struct group_queue){b->d->group, b->d->topic_uid, b->queue_id}, b->scan_from,
+        failures_note(b->pops->group_progress,
+                      (struct group_queue){b->d->group, b->d->topic_uid, b->queue_id}, b->scan_from,
                       b->round.what);
     resume(b);
 }
@@ -150,7 +151,8 @@ static void on_archive_loaded(void *arg, int err)
     struct builder *b = load->b;
     const struct front *f = d->pops->f;
     if (err && err != ERR_BUSY && !f->stopped)
-        failures_note(f, (struct group_queue){d->group, d->topic_uid, load->row.queue_id}, load->row.offset,
+        failures_note(d->pops->group_progress,
+                      (struct group_queue){d->group, d->topic_uid, load->row.queue_id}, load->row.offset,
                       state_load_failure(f->state, err));
     timer_release(&load->patience);
     free(load);
@@ -225,18 +227,19 @@ void builder_start_read(struct builder *b, uint64_t from, uint64_t end, uint32_t
     b->is_waiting = true;
     b->scan_from = from;
     b->on_read = done;
-    harvest_start(b->f, &(struct harvest_order){.group = b->d->group,
-                                                .topic = b->d->topic,
-                                                .filter = b->matching ? NULL : pop->filter,
-                                                .topic_uid = b->d->topic_uid,
-                                                .queue_id = b->queue_id,
-                                                .from = from,
-                                                .end = end,
-                                                .count_max = count,
-                                                .client = pending_client(pop->request),
-                                                .pull_bytes = pop->held.bytes,
-                                                .done = b->matching ? match_read : done,
-                                                .arg = b});
+    harvest_start(b->f, b->pops->group_progress,
+                  &(struct harvest_order){.group = b->d->group,
+                                          .topic = b->d->topic,
+                                          .filter = b->matching ? NULL : pop->filter,
+                                          .topic_uid = b->d->topic_uid,
+                                          .queue_id = b->queue_id,
+                                          .from = from,
+                                          .end = end,
+                                          .count_max = count,
+                                          .client = pending_client(pop->request),
+                                          .pull_bytes = pop->held.bytes,
+                                          .done = b->matching ? match_read : done,
+                                          .arg = b});
 }
 
 void builder_end_read(struct builder *b, const struct crop *crop)

@@ -17,6 +17,7 @@ enum { FIND_REPEATED = 1, FIND_DUE = 2, FIND_NEW = 4 };
 struct builder {
     struct round round; /* It comes first, because round_free gets it. */
     const struct front *f;
+    struct pops *pops;
     struct dispatcher *d;
     void (*run)(struct builder *b); /* Goes on until the round waits or is complete. */
     void (*done)(struct round *round);

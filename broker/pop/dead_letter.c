@@ -30,7 +30,7 @@ static void note_failure(const struct dead_letter *letter, const struct steps_re
     char why[ERR_TEXT_MAX];
     snprintf(why, sizeof why, "it cannot be moved to the dead-letter queue: %.160s",
              result->err ? err_text(result->err) : result->apply->remark);
-    failures_note(d->pops->f, (struct group_queue){d->group, d->topic_uid, letter->end.queue_id},
+    failures_note(d->pops->group_progress, (struct group_queue){d->group, d->topic_uid, letter->end.queue_id},
                   letter->end.offset, why);
 }
 
@@ -137,15 +137,16 @@ static void read_message(void *arg, int err)
         on_decided(letter, err ? err : ERR_NOT_LEADER, NULL, NULL);
         return;
     }
-    harvest_start(d->pops->f, &(struct harvest_order){.group = d->group,
-                                                      .topic = d->topic,
-                                                      .topic_uid = d->topic_uid,
-                                                      .queue_id = letter->end.queue_id,
-                                                      .from = letter->end.offset,
-                                                      .end = letter->end.offset + 1,
-                                                      .count_max = 1,
-                                                      .done = on_read,
-                                                      .arg = letter});
+    harvest_start(d->pops->f, d->pops->group_progress,
+                  &(struct harvest_order){.group = d->group,
+                                          .topic = d->topic,
+                                          .topic_uid = d->topic_uid,
+                                          .queue_id = letter->end.queue_id,
+                                          .from = letter->end.offset,
+                                          .end = letter->end.offset + 1,
+                                          .count_max = 1,
+                                          .done = on_read,
+                                          .arg = letter});
 }
 
 int dead_letter_start(struct dispatcher *d, uint32_t queue_id, const struct lease *lease, steps_fn done,

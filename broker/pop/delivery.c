@@ -59,7 +59,7 @@ static void record(const struct round *r, const struct buf *body)
     clients_name(f->clients, r->pop->request, client);
     metric_add(&f->counters->pull_messages, r->message_count);
     metric_add(&f->counters->pull_bytes, body->len);
-    flows_on_get(f->flows, d->topic_uid, d->group, (struct amount){r->message_count, body->len, 1});
+    flows_on_get(d->pops->flows, d->topic_uid, d->group, (struct amount){r->message_count, body->len, 1});
     uint64_t now_ms = clock_wall_ms();
     for (uint32_t i = 0; i < r->message_count; i++) /* They have left the CPU's cache during the commit. */
         __builtin_prefetch(r->messages[i].data);
@@ -67,8 +67,8 @@ static void record(const struct round *r, const struct buf *body)
         const struct round_message *m = &r->messages[i];
         struct group_queue queue = {d->group, d->topic_uid, m->queue_id};
         count = run_length(r, i, &bytes);
-        pulls_on_pull(f->pulls, queue, client, m->offset + count, loop_now_ms(f->loop));
-        recent_on_pull(f->recent, queue, client, m->offset, m->offset + count,
+        pulls_on_pull(d->pops->pulls, queue, client, m->offset + count, loop_now_ms(f->loop));
+        recent_on_pull(d->pops->recent, queue, client, m->offset, m->offset + count,
                        (struct str){(const char *)body->data + at, bytes}, now_ms);
     }
 }
@@ -148,7 +148,8 @@ static bool settle_claims(const struct round *r, const uint8_t *outcomes)
         uint8_t outcome = outcomes ? outcomes[i] : LEASE_INVALID;
         claims_remove(&d->claims, &r->steps[i], outcome == LEASE_DONE);
         if (outcome == LEASE_FULL && !is_table_full)
-            failures_note(d->pops->f, (struct group_queue){d->group, d->topic_uid, r->steps[i].queue_id},
+            failures_note(d->pops->group_progress,
+                          (struct group_queue){d->group, d->topic_uid, r->steps[i].queue_id},
                           r->steps[i].offset, TABLE_FULL);
         is_table_full |= outcome == LEASE_FULL;
         if (outcome != LEASE_DONE && outcome != LEASE_GONE)

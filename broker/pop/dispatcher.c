@@ -73,7 +73,7 @@ struct dispatcher *dispatcher_get(struct pops *pops, struct str group, const str
     d->topic = (struct str){memcpy(d->names + group.len + 1, t->name, t->name_len), t->name_len};
     d->topic_uid = t->uid;
     d->filters = (struct group_filters){
-        .f = pops->f, .group = d->group, .topic_uid = t->uid, .all_bytes = &pops->filter_bytes};
+        .f = pops->f, .pops = pops, .group = d->group, .topic_uid = t->uid, .all_bytes = &pops->filter_bytes};
     TAILQ_INIT(&d->arrived);
     TAILQ_INIT(&d->waiting);
     timer_init(&d->timer, pops->f->loop, on_timer, d);
@@ -234,7 +234,7 @@ void dispatcher_park(struct pop *pop)
     pop->held.wake = on_hold_end;
     pop->has_waited = true;
     bool may_wait = loop_now_ms(f->loop) < pop->held.until_ms;
-    int rc = may_wait ? hold_add(f->hold, &pop->held, d->topic, HOLD_QUEUE) : ERR_TIMEOUT;
+    int rc = may_wait ? hold_add(d->pops->hold, &pop->held, d->topic, HOLD_QUEUE) : ERR_TIMEOUT;
     if (rc == 0)
         add_waiting(pop);
     else if (rc == ERR_CLOSED)
@@ -247,5 +247,5 @@ void dispatcher_park(struct pop *pop)
 void dispatcher_unpark(struct pop *pop)
 {
     remove_waiting(pop);
-    hold_remove(pop->dispatcher->pops->f->hold, &pop->held);
+    hold_remove(pop->dispatcher->pops->hold, &pop->held);
 }

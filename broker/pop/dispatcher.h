@@ -76,6 +76,15 @@ struct dispatcher {
 
 struct pops {
     const struct front *f;
+    struct flows *flows;
+    struct pulls *pulls;
+    struct recent *recent;
+    struct hold *hold;
+    struct filters *filters;
+    struct rng *rng;
+    struct gather *gather;
+    const struct group_progress *group_progress;
+    struct reader_tracker *reader_tracker;
     struct steps *steps;
     struct topic_dispatchers *topics;
     TAILQ_HEAD(, dispatcher) ready;

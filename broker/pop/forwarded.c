@@ -20,7 +20,7 @@ static void ignore_response(void *arg, int err, const uint8_t *frame, uint32_t l
 /* Returns false if the leader cannot be reached. */
 static bool tell_leader(const struct pending *p, const struct remoting_out *out)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     const struct gate_role *role = gate_role(f->gate);
     struct buf *frame;
     if (role->leader == DL_NOBODY || role->leader == f->self || remoting_encode(out, NULL, 0, &frame) != 0)
@@ -40,7 +40,7 @@ static bool tell_leader(const struct pending *p, const struct remoting_out *out)
 static bool give_back(const struct pending *p, const struct remoting_cmd *request,
                       const struct remoting_cmd *response, const struct message *m)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct pop_handle handle = {.broker = str_of(f->settings->broker_name),
                                 .queue_id = (uint32_t)m->queue_id,
                                 .offset = m->queue_offset,
@@ -63,7 +63,7 @@ static bool give_back(const struct pending *p, const struct remoting_cmd *reques
 
 void pops_on_response_dropped(struct pending *p, struct str frame)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (f->stopped || (p->reply.code != POP_MESSAGE && p->reply.code != POP_LITE_MESSAGE))
         return;
     struct remoting_cmd request = {0}, response = {0};

@@ -5,6 +5,7 @@
 
 #include "broker/clients/clients.h"
 #include "broker/filter/filters.h"
+#include "broker/pop/dispatcher.h"
 #include "broker/request/gate.h"
 #include "broker/state/leases/pop_filters.h"
 #include "common/base/log.h"
@@ -30,7 +31,7 @@ static uint64_t load_filter(struct group_filters *g, struct rd *record, uint64_t
     struct filter *filter = NULL;
     struct err err;
     if (expression.len > 0)
-        (void)!filters_get(g->f->filters, type, expression, &filter, &err);
+        (void)!filters_get(g->pops->filters, type, expression, &filter, &err);
     uint64_t id = filter_set_add(&g->set, filter, expression, until_ms, g->all_bytes);
     filter_free(filter);
     return id;

@@ -141,7 +141,7 @@ static bool goes_by_priority(const struct pop *pop)
 {
     struct dispatcher *d = pop->dispatcher;
     update_policy(d);
-    return !pop->fifo && d->priority_percent > 0 && rng_below(d->pops->f->rng, 100) < d->priority_percent;
+    return !pop->fifo && d->priority_percent > 0 && rng_below(d->pops->rng, 100) < d->priority_percent;
 }
 
 static void on_round_built(struct round *round)
@@ -239,7 +239,7 @@ static uint32_t queue_of(const struct pop_request *request)
 /* Returns the group, or NULL if the request was refused or starts over. */
 static const struct group *admit(struct request *req, const struct pop_request *request)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!level_require(req, LEVEL_POP, "POP"))
         return NULL;
     const struct topic *t = state_topic(f->state, request->topic);
@@ -266,20 +266,20 @@ static bool are_numbers_valid(const struct request *req, const struct pop_reques
 
 static struct str client_of(const struct pending *p, const struct pop_request *request)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (request->client_id.len > 0)
         return request->client_id;
     return str_of(p->relayed_here ? p->client_id : clients_id_of(f->clients, p->handle.id));
 }
 
-static struct pop *pop_new(const struct request *req, const struct pop_request *request,
+static struct pop *pop_new(struct pops *pops, const struct request *req, const struct pop_request *request,
                            const struct group *group, struct filter *filter)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t attempts =
         request->max_attempts > 0 ? request->max_attempts : (int64_t)group->retry_max_times + 1;
     uint64_t poll_ms = (uint64_t)MIN(MAX(request->poll_ms, 0), HOLD_LONGEST_MS);
-    struct dispatcher *d = dispatcher_get(f->pops, request->group, state_topic(f->state, request->topic));
+    struct dispatcher *d = dispatcher_get(pops, request->group, state_topic(f->state, request->topic));
     update_policy(d);
     bool fifo = request->kind != POP_PEEK &&
                 (request->order == POP_ORDER_OF_GROUP ? d->is_ordered : request->order == POP_FIFO);
@@ -306,21 +306,21 @@ static struct pop *pop_new(const struct request *req, const struct pop_request *
         pop->filter_id = group_filters_note(&d->filters, filter, request->expression,
                                             client_of(pop->request, request), false);
     d->users++;
-    f->pops->count++;
-    f->pops->bytes += pop->held.bytes;
+    pops->count++;
+    pops->bytes += pop->held.bytes;
     return pop;
 }
 
-void pop_start(struct request *req, const struct pop_request *request)
+void pop_start(struct pops *pops, struct request *req, const struct pop_request *request)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct group *group = are_numbers_valid(req, request) ? admit(req, request) : NULL;
     if (!group)
         return;
     struct filter *filter = NULL;
     struct err err;
     int32_t code = request->expression.len == 0 ? 0
-                                                : filters_get(f->filters, request->expression_type,
+                                                : filters_get(pops->filters, request->expression_type,
                                                               request->expression, &filter, &err);
     if (code != 0) {
         reply_code(&req->reply, code, "%s", err.text);
@@ -328,21 +328,23 @@ void pop_start(struct request *req, const struct pop_request *request)
     }
     metric_add(&f->counters->pulls, request->kind == POP_TAKE);
     if (request->kind != POP_PEEK)
-        reader_tracker_on_topic(f, request->group, state_topic(f->state, request->topic), STR(""));
-    struct pop *pop = pop_new(req, request, group, filter);
-    if (f->pops->count > POPS_MAX || f->pops->bytes > HOLD_MAX_BYTES)
+        reader_tracker_on_topic(pops->reader_tracker, request->group, state_topic(f->state, request->topic),
+                                STR(""));
+    struct pop *pop = pop_new(pops, req, request, group, filter);
+    if (pops->count > POPS_MAX || pops->bytes > HOLD_MAX_BYTES)
         dispatcher_answer(pop, (struct pop_result){.status = POP_TOO_MANY_WAIT});
     else
         dispatcher_enqueue(pop);
 }
 
-bool pop_count_waiting(struct request *req, const struct pop_request *request, uint32_t *count)
+bool pop_count_waiting(struct pops *pops, struct request *req, const struct pop_request *request,
+                       uint32_t *count)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!admit(req, request))
         return false;
     const struct dispatcher *d =
-        dispatcher_find(f->pops, request->group, state_topic(f->state, request->topic)->uid);
+        dispatcher_find(pops, request->group, state_topic(f->state, request->topic)->uid);
     *count = 0;
     for (const struct pop *pop = d ? TAILQ_FIRST(&d->waiting) : NULL; pop; pop = TAILQ_NEXT(pop, link))
         *count += pop->kind == POP_TAKE && pop->queue_id == queue_of(request);
@@ -356,29 +358,41 @@ bool pop_is_used_by(const struct front *f, const struct pop_subscription *s)
     return t && (s->is_pop_consumer || (mode && mode->pop));
 }
 
-void pop_note_subscription(const struct front *f, const struct pop_subscription *s)
+void pop_note_subscription(struct pops *pops, const struct pop_subscription *s)
 {
+    const struct front *f = pops->f;
     if (!group_filters_are_recorded(f) || !front_may_use_group(f, s->group) || !pop_is_used_by(f, s))
         return;
     const struct topic *t = state_topic(f->state, s->topic);
-    struct group_filters *filters = &dispatcher_get(f->pops, s->group, t)->filters;
+    struct group_filters *filters = &dispatcher_get(pops, s->group, t)->filters;
     /* A repeated subscription may be older than the filter of the member's pops, as in gRPC's stored settings. */
     if (s->is_repeated && group_filters_have_member(filters, s->client_id))
         return;
     struct filter *filter = NULL;
     struct err err;
     if (s->expression.len == 0 ||
-        filters_get(f->filters, s->expression_type, s->expression, &filter, &err) == 0)
+        filters_get(pops->filters, s->expression_type, s->expression, &filter, &err) == 0)
         group_filters_note(filters, filter, s->expression, s->client_id, true);
     filter_free(filter);
 }
 
 /* ---- life ---- */
 
-struct pops *pops_new(const struct front *f)
+struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *pulls, struct recent *recent,
+                      struct hold *hold, struct filters *filters, struct rng *rng, struct gather *gather,
+                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker)
 {
     struct pops *pops = mem_new(1, sizeof *pops);
     pops->f = f;
+    pops->flows = flows;
+    pops->pulls = pulls;
+    pops->recent = recent;
+    pops->hold = hold;
+    pops->filters = filters;
+    pops->rng = rng;
+    pops->gather = gather;
+    pops->group_progress = group_progress;
+    pops->reader_tracker = reader_tracker;
     pops->steps = steps_new(f);
     TAILQ_INIT(&pops->ready);
     timer_init(&pops->turn, f->loop, on_turn, pops);

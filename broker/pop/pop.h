@@ -14,6 +14,17 @@
 #include "broker/request/pending.h"
 #include "common/protocol/message.h"
 
+struct pops;
+struct filters;
+struct flows;
+struct gather;
+struct group_progress;
+struct hold;
+struct pulls;
+struct reader_tracker;
+struct recent;
+struct rng;
+
 enum pop_kind {
     POP_TAKE,   /* It leases messages. */
     POP_PEEK,   /* It reads messages that were never delivered, and changes nothing. */
@@ -55,10 +66,11 @@ struct pop_request {
 
 /* Serves a request. Call it from the request's handler. Unless the client goes away, one of three things follows:
  * `done` is called, req->reply gets a refusal, or the request starts over, here or at another leader. */
-void pop_start(struct request *req, const struct pop_request *request);
+void pop_start(struct pops *pops, struct request *req, const struct pop_request *request);
 /* Sets *count to the number of pops that wait with exactly this queue id. Returns false if the request was refused or
  * starts over. */
-bool pop_count_waiting(struct request *req, const struct pop_request *request, uint32_t *count);
+bool pop_count_waiting(struct pops *pops, struct request *req, const struct pop_request *request,
+                       uint32_t *count);
 
 /* One topic in a member's heartbeat. */
 struct pop_subscription {
@@ -69,11 +81,13 @@ struct pop_subscription {
 /* Returns true if the topic exists and the member pops from it. */
 bool pop_is_used_by(const struct front *f, const struct pop_subscription *s);
 /* If the member pops, the leader keeps the messages for its filter from now on, even before its first pop. */
-void pop_note_subscription(const struct front *f, const struct pop_subscription *s);
+void pop_note_subscription(struct pops *pops, const struct pop_subscription *s);
 
-/* ---- for front.c ---- */
+/* ---- for modules.def ---- */
 
-struct pops *pops_new(const struct front *f);
+struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *pulls, struct recent *recent,
+                      struct hold *hold, struct filters *filters, struct rng *rng, struct gather *gather,
+                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker);
 /* Call it after front.stopped is set: requests that are neither held nor proposed are answered. */
 void pops_stop(struct pops *pops);
 /* Call it after the proposals and the hold have been freed. */

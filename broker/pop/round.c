@@ -292,7 +292,7 @@ static bool find_start(const struct builder *b, const struct view *view, uint64_
     const struct dispatcher *d = b->d;
     const struct topic *t = dispatcher_topic(d);
     int rc = 0;
-    if (gather_offset(b->f->gather, d->group, d->topic, b->queue_id, offset) != 0) {
+    if (gather_offset(b->pops->gather, d->group, d->topic, b->queue_id, offset) != 0) {
         /* Its messages would follow newer ones of their keys. */
         bool is_retired = t->resize && b->queue_id >= topic_queues(t);
         if (is_retired)
@@ -302,7 +302,8 @@ static bool find_start(const struct builder *b, const struct view *view, uint64_
             rc = view->min == 0 ? young_check_queue(b->f, d->topic, b->queue_id) : ERR_NOT_FOUND;
         *offset = rc == ERR_NOT_FOUND ? view->max : view->min;
         if (rc == ERR_NOT_FOUND && !is_retired)
-            rc = rewind_start_offset(b->f, &(struct offset_name){d->group, d->topic, b->queue_id}, offset);
+            rc = rewind_start_offset(b->f, b->pops->gather,
+                                     &(struct offset_name){d->group, d->topic, b->queue_id}, offset);
     }
     if (rc != ERR_AGAIN)
         *offset = MIN(MAX(*offset, view->min), view->max);
@@ -453,6 +454,7 @@ void round_start(struct pop *pop, bool by_priority, void (*done)(struct round *r
     b->round.pop = pop;
     b->d = pop->dispatcher;
     b->f = b->d->pops->f;
+    b->pops = b->d->pops;
     b->run = run;
     b->done = done;
     b->by_priority = by_priority;

@@ -4,7 +4,6 @@
 #include <sys/param.h>
 
 #include "broker/consume/retired.h"
-#include "broker/static/static.h"
 
 #define DUE_LISTED_MAX 512u /* It limits the due leases, claimed ones included, that one look goes through. */
 
@@ -43,6 +42,13 @@ struct view view_of(const struct pop *pop, const struct topic *t, uint32_t queue
     return view;
 }
 
+static bool is_held_back(const struct dispatcher *d, const struct topic *t, uint32_t queue_id)
+{
+    struct front_event e = {EVENT_HOLDS_BACK, .queue = {d->group, t, queue_id}};
+    d->pops->f->raise(d->pops->f, &e);
+    return e.yes;
+}
+
 int view_end(const struct pop *pop, const struct view *view, uint64_t *end, struct row_name *missing)
 {
     const struct dispatcher *d = pop->dispatcher;
@@ -50,13 +56,13 @@ int view_end(const struct pop *pop, const struct view *view, uint64_t *end, stru
     if (!pop->fifo || *end <= view->cursor)
         return 0;
     const struct topic *t = state_topic(d->pops->f->state, d->topic);
-    if (t->static_topic && view->cursor <= view->min &&
-        static_holds_back(d->pops->f, d->group, t, view->queue_id)) {
+    if (t->static_topic && view->cursor <= view->min && is_held_back(d, t, view->queue_id)) {
         *end = view->cursor;
         return 0;
     }
-    return precedence_limit_ordered(d->pops->f, &(struct offset_name){d->group, d->topic, view->queue_id},
-                                    view->cursor, end, missing);
+    return precedence_limit_ordered(d->pops->group_progress,
+                                    &(struct offset_name){d->group, d->topic, view->queue_id}, view->cursor,
+                                    end, missing);
 }
 
 uint32_t view_due(const struct pop *pop, const struct view *view, uint64_t time_ms, const struct lease **due,

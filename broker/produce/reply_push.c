@@ -112,8 +112,8 @@ static void write_header(struct remoting_out *out, struct str producer_group, co
     remoting_put_i64(out, "storeTimestamp", (int64_t)m->store_ms);
 }
 
-void reply_push(const struct front *f, const struct reply_to *responder, struct str producer_group,
-                const struct send_result *stored)
+void reply_push(const struct front *f, struct pushes *pushes, const struct reply_to *responder,
+                struct str producer_group, const struct send_result *stored)
 {
     struct message message, *reply = &message;
     ENSURE(message_decode((const uint8_t *)stored->messages.p, stored->messages.len, false, reply) == 0);
@@ -125,7 +125,7 @@ void reply_push(const struct front *f, const struct reply_to *responder, struct 
     write_header(&out, producer_group, reply, &texts);
     const struct client *requester = reply_address_find(f, reply->properties);
     if (requester)
-        push_call(f->pushes, &requester->handle, &out, reply->body, CONFIRM_MS, on_confirmation, d);
+        push_call(pushes, &requester->handle, &out, reply->body, CONFIRM_MS, on_confirmation, d);
     else
         around_ask(f, &out, reply->body, REPLICA_MS, on_replica_response, d);
 }
@@ -145,7 +145,8 @@ static void tell_leader(const struct front *f, void *ctx, int err, const struct 
 
 void reply_push_for_leader(struct request *req)
 {
-    const struct front *f = req->user;
+    struct pushes *pushes = req->user;
+    const struct front *f = req->context;
     const struct remoting_cmd *cmd = req->cmd;
     const struct client *requester = reply_address_find(f, remoting_str(cmd, "properties"));
     if (!requester) {
@@ -156,6 +157,6 @@ void reply_push_for_leader(struct request *req)
     remoting_request(&out, REMOTING_JSON, PUSH_REPLY_MESSAGE_TO_CLIENT, 0, false);
     out.field_count = cmd->field_count;
     memcpy(out.fields, cmd->fields, cmd->field_count * sizeof cmd->fields[0]);
-    push_call(f->pushes, &requester->handle, &out, cmd->body, CONFIRM_MS, tell_leader,
+    push_call(pushes, &requester->handle, &out, cmd->body, CONFIRM_MS, tell_leader,
               mem_copy(&req->reply, sizeof req->reply));
 }

@@ -10,10 +10,12 @@
 #include "broker/context/context.h"
 #include "broker/produce/send.h"
 
+struct pushes;
+
 /* Pushes a reply that `producer_group` has sent and that was stored as `stored` says. Responds to `responder`, now or
  * later, with success only if the requester has confirmed it. All arguments are lent for the call. */
-void reply_push(const struct front *f, const struct reply_to *responder, struct str producer_group,
-                const struct send_result *stored);
+void reply_push(const struct front *f, struct pushes *pushes, const struct reply_to *responder,
+                struct str producer_group, const struct send_result *stored);
 /* Handles the leader's request to push a reply to a client of this replica. */
 void reply_push_for_leader(struct request *req);
 

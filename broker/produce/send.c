@@ -55,6 +55,7 @@ struct texts {
 struct send {
     struct request *req;
     const struct front *f;
+    const struct sending *sending;
     struct send_request in;
     struct texts *texts;
     const struct topic *topic; /* begin() sets this and `m`. */
@@ -97,11 +98,12 @@ static size_t longest_copy(struct str batch)
 static bool is_within_limits(struct send *s)
 {
     size_t body_len = s->in.has_copies ? longest_copy(s->in.body) : s->in.body.len;
-    const char *why = retention_holders(s->f->retention, s->in.topic, &s->req->client, s->req->frame.len);
+    const char *why =
+        retention_holders(s->sending->retention, s->in.topic, &s->req->client, s->req->frame.len);
     if (why)
         return refuse(s, RC_SERVICE_NOT_AVAILABLE,
                       "service not available now: the log is full of unread messages, held by %s", why);
-    if (disk_space_is_short(s->f->disk_space, &why))
+    if (disk_space_is_short(s->sending->disk_space, &why))
         return refuse(s, RC_SERVICE_NOT_AVAILABLE, "service not available now: the broker's disk is full: %s",
                       why);
     if (front_is_unsendable_topic(s->f, s->in.topic))
@@ -130,7 +132,7 @@ static bool dropped_as_trace(struct send *s)
         return false;
     struct dl_node_status node;
     dl_node_status(s->f->node, &node);
-    const char *why = trace_share_take(s->f->trace_share, s->f->settings, s->req->frame.len,
+    const char *why = trace_share_take(s->sending->trace_share, s->f->settings, s->req->frame.len,
                                        node.waiting_bytes, loop_now_ms(s->f->loop));
     if (!why)
         return false;
@@ -140,9 +142,10 @@ static bool dropped_as_trace(struct send *s)
 }
 
 /* Whether clients shall write trace records about the next message of this topic. */
-static bool is_traced(const struct front *f, const struct topic *t)
+static bool is_traced(const struct sending *sending, const struct topic *t)
 {
-    return t->trace_percent < 0 ? f->settings->trace_on : (int32_t)rng_below(f->rng, 100) < t->trace_percent;
+    return t->trace_percent < 0 ? sending->f->settings->trace_on
+                                : (int32_t)rng_below(sending->rng, 100) < t->trace_percent;
 }
 
 /* A spool has accepted the message while its queue existed. A refusal would set it aside, and later ones would pass. */
@@ -158,7 +161,7 @@ static bool choose_queue(struct send *s, uint32_t *queue)
     const struct topic *t = s->topic;
     int32_t asked = s->is_dead_letter ? 0 : s->in.queue_id;
     if (asked < 0 && t->write_queues > 0)
-        *queue = (uint32_t)rng_below(s->f->rng, t->write_queues);
+        *queue = (uint32_t)rng_below(s->sending->rng, t->write_queues);
     else if (asked >= 0 && (uint32_t)asked < topic_queues(t))
         *queue = resize_redirect(t, (uint32_t)asked);
     else if (is_replayed_after_shrinking(s))
@@ -181,10 +184,10 @@ static inline void put_property(struct wr *w, struct str key_and_separator, stru
 
 /* The sender's properties and what the broker adds to them (SendMessageProcessor), written to `text`, which has
  * MESSAGE_PROPERTIES_MAX bytes; {NULL,0} when they are too long. */
-static struct str complete_properties(const struct pending *p, const struct known_properties *known,
-                                      uint8_t *text)
+static struct str complete_properties(const struct sending *sending, const struct pending *p,
+                                      const struct known_properties *known, uint8_t *text)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct wr w = wr_of(text, MESSAGE_PROPERTIES_MAX);
     wr_bytes(&w, known->text.p, known->text.len);
     if (known->text.len > 0 && known->text.p[known->text.len - 1] != 2)
@@ -199,7 +202,7 @@ static struct str complete_properties(const struct pending *p, const struct know
         put_property(&w, STR(PROP_CLUSTER "\1"), str_of(f->settings->cluster_name));
     if (!known_has(known, KNOWN_UNIQ_KEY)) {
         char name[UNIQUE_CHARS + 1];
-        unique_next(f->unique, name);
+        unique_next(sending->unique, name);
         put_property(&w, STR(PROP_UNIQ_KEY "\1"), str_of(name));
     }
     return w.full ? (struct str){NULL, 0} : (struct str){(const char *)text, (size_t)(w.p - text)};
@@ -220,7 +223,7 @@ static struct new_message build_message(struct send *s, const struct known_prope
         if (size > 0)
             return (struct new_message){&s->m, &s->added, size};
     }
-    s->m.properties = complete_properties(p, known, s->texts->complete);
+    s->m.properties = complete_properties(s->sending, p, known, s->texts->complete);
     return (struct new_message){&s->m, NULL, s->m.properties.p ? message_size(&s->m) : 0};
 }
 
@@ -269,7 +272,8 @@ static bool find_dead_letters(struct send *s)
     snprintf(s->texts->dlq_topic, sizeof s->texts->dlq_topic, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
     s->in.topic = str_of(s->texts->dlq_topic);
     s->is_dead_letter = true;
-    return front_find_topic(s->f, s->req, s->in.topic, (struct str){NULL, 0}, 1) != NULL;
+    return front_find_topic(s->f, s->sending->route_lookup, s->req, s->in.topic, (struct str){NULL, 0}, 1) !=
+           NULL;
 }
 
 /* Is the message to be stored once, though it may come twice? Not what a consumer sends to its retry topic: each retry
@@ -290,12 +294,13 @@ static bool begin(struct send *s)
 {
     const struct front *f = s->f;
     const struct send_request *in = &s->in;
-    if (!is_within_limits(s) || !throttle_admit(f->throttle, s->req, in->topic, &s->permit) ||
+    if (!is_within_limits(s) || !throttle_admit(s->sending->throttle, s->req, in->topic, &s->permit) ||
         dropped_as_trace(s))
         return false;
     if (str_starts(in->topic, RETRY_PREFIX) && topic_name_ok(in->topic) && !find_dead_letters(s))
         return false;
-    const struct topic *t = s->topic = front_find_topic(f, s->req, in->topic, in->template_topic, in->queues);
+    const struct topic *t = s->topic =
+        front_find_topic(f, s->sending->route_lookup, s->req, in->topic, in->template_topic, in->queues);
     if (!t)
         return false;
     if (!((uint32_t)f->settings->broker_permission & t->perm & 2u))
@@ -310,7 +315,7 @@ static bool begin(struct send *s)
     if (!choose_queue(s, &queue))
         return false;
     struct pending *p = s->req->kept;
-    p->traced = is_traced(f, t);
+    p->traced = is_traced(s->sending, t);
     p->sent = in->done;
     s->m = (struct message){.queue_id = (int32_t)queue,
                             .flag = in->flag,
@@ -440,7 +445,7 @@ static void describe_parked(const struct front *f, const struct dl_entry *e, con
 
 static void report(struct pending *p, const struct dl_entry *e, const struct state_result *r)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct str messages = entry_messages(e->kind, dl_entry_body(e), dl_entry_body_len(e));
     char one_id[MESSAGE_ID_CHARS + 1], handle[RECALL_HANDLE_MAX];
     struct send_result out = {.ids = {one_id, MESSAGE_ID_CHARS},
@@ -467,7 +472,7 @@ static void report(struct pending *p, const struct dl_entry *e, const struct sta
 
 static void on_applied(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (gate_reply_if_failed(&p->reply, err, r)) {
         metric_add(&f->counters->send_refused, 1);
         return;
@@ -534,7 +539,7 @@ static bool find_delay(struct send *s, const struct known_properties *properties
     *delay = (struct delay){0, 0};
     if (!half && !delay_is_named(properties))
         return true;
-    if (delay_read(s->f->delays, s->f->settings->timer_max_s, properties, s->m.store_ms, delay, &err))
+    if (delay_read(s->sending->delays, s->f->settings->timer_max_s, properties, s->m.store_ms, delay, &err))
         return refuse(s, RC_MESSAGE_ILLEGAL, "%s", err.text);
     if (half && s->in.group.len > GROUP_NAME_MAX)
         return refuse(s, RC_MESSAGE_ILLEGAL, "the producer group of a transaction: %s", GROUP_NAME_RULE);
@@ -603,8 +608,8 @@ static void propose_plain(struct send *s, const struct new_message *message, boo
 
 static void propose_dead_letter(struct send *s, const struct known_properties *known)
 {
-    s->m.properties =
-        properties_buried(complete_properties(s->req->kept, known, s->texts->complete), s->texts->buried);
+    s->m.properties = properties_buried(
+        complete_properties(s->sending, s->req->kept, known, s->texts->complete), s->texts->buried);
     propose_plain(s, &(struct new_message){&s->m, NULL, s->m.properties.p ? message_size(&s->m) : 0}, true);
 }
 
@@ -657,10 +662,10 @@ static void send_one(struct send *s)
         propose_plain(s, &message, is_retry);
         return;
     }
-    m->properties = complete_properties(s->req->kept, &known, s->texts->complete);
+    m->properties = complete_properties(s->sending, s->req->kept, &known, s->texts->complete);
     pending_remake_fn remake = is_retry ? NULL : in->remake; /* See propose_plain. */
     if (half) {
-        recipients_on_send(s->f->recipients, s->req->kept, in->group, m);
+        recipients_on_send(s->sending->recipients, s->req->kept, in->group, m);
         propose_entry(s, CMD_HALF_PUT, entry_of_half(s->f, m, in->group), remake);
     } else {
         propose_entry(s, CMD_MESSAGE_LATER, entry_of_delayed(s->f, m, &delay), remake);
@@ -711,8 +716,8 @@ static bool batch_is_good(struct send *s, bool was_compressed)
         if (was_compressed && known_has(&known, KNOWN_DISPATCH)) /* Access control has not seen the names. */
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "a batch that is compressed as a whole cannot have " PROP_DISPATCH);
-        if (!s->in.has_copies && (delay_read(s->f->delays, s->f->settings->timer_max_s, &known, s->m.store_ms,
-                                             &delay, NULL) != 0 ||
+        if (!s->in.has_copies && (delay_read(s->sending->delays, s->f->settings->timer_max_s, &known,
+                                             s->m.store_ms, &delay, NULL) != 0 ||
                                   delay.due_ms > 0 || is_half(&known, 0)))
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "delayed and transaction messages cannot be sent in a batch");
@@ -836,16 +841,17 @@ static void send_reply(struct send *s)
     known_properties_read(&known, s->in.properties);
     if (!is_deliverable_reply(s, &known))
         return;
-    s->m.properties = complete_properties(s->req->kept, &known, s->texts->complete);
+    s->m.properties = complete_properties(s->sending, s->req->kept, &known, s->texts->complete);
     propose_entry(s, CMD_MESSAGES, entry_of_message(&s->m), NULL);
 }
 
-void send_start(struct request *req, const struct send_request *in)
+void send_start(const struct sending *sending, struct request *req, const struct send_request *in)
 {
     struct texts texts;
     struct send s; /* The steps below set its other members, which are most of it. */
     s.req = req;
-    s.f = req->user;
+    s.f = req->context;
+    s.sending = sending;
     s.in = *in;
     s.texts = &texts;
     s.durability = DURABILITY_ASYNC;

@@ -46,7 +46,7 @@ uint32_t typed_send_queue_of_key(const struct settings *settings, struct str key
 /* SDKs hash a group differently in each language, so their choice is ignored. */
 static int32_t queue_of_group(const struct request *req, const struct topic *topic, struct str group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t chosen = remoting_i64_or(req->cmd, FIELD_CHOSEN_QUEUE, -1);
     if (chosen >= 0 && chosen <= INT32_MAX && !topic->static_topic)
         return (int32_t)chosen;
@@ -60,7 +60,7 @@ static int32_t queue_of_group(const struct request *req, const struct topic *top
 
 bool typed_send_prepare(const struct request *req, struct str type, struct send_request *in)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *topic = state_topic(f->state, in->topic);
     if (!topic)
         return true;

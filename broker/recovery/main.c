@@ -295,9 +295,9 @@ static int parse(struct arguments *a, int argc, char **argv, struct err *err)
 
 static int read_identity(struct conf *conf, struct identity *id, struct err *err)
 {
-    struct front front = {.conf = conf, .settings = conf->settings};
+    struct front front = {.settings = conf->settings};
     *id = (struct identity){0};
-    return identity_read(&front, id, err);
+    return identity_read(&front, conf, id, err);
 }
 
 /* --peers is read as dLegerPeers would be. */

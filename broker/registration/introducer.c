@@ -27,6 +27,8 @@
 
 struct introducer {
     const struct front *f;
+    struct gather *gather;
+    struct reader_tracker *reader_tracker;
     bool asks_broker; /* The last answer came from a broker in a nameserver's place. */
     const struct registrar *registrar;
     const struct routing *routing;
@@ -225,7 +227,7 @@ static bool was_here_first(const struct introducer *in, struct str group, const 
     const struct asked_peer *peer = peer_progress_find(&in->progress, in->asked_name);
     uint64_t offset;
     for (uint32_t id = 0; peer && t->uid <= peer->row.met_uid && id < t->read_queues; id++)
-        if (gather_offset(in->f->gather, group, str_of(t->name), id, &offset) == 0 && offset > 0)
+        if (gather_offset(in->gather, group, str_of(t->name), id, &offset) == 0 && offset > 0)
             return true;
     return false;
 }
@@ -233,16 +235,15 @@ static bool was_here_first(const struct introducer *in, struct str group, const 
 /* Returns false if the group's offsets do not all fit now. */
 static bool introduce(struct introducer *in, struct str group, const struct topic *t, uint32_t *room)
 {
-    const struct front *f = in->f;
     struct str topic = str_of(t->name);
     uint64_t known;
     if (!group_name_ok(group) || was_here_first(in, group, t))
         return true;
     uint32_t room_before = *room;
     for (uint32_t id = 0; id < t->read_queues; id++) {
-        if (gather_offset(f->gather, group, topic, id, &known) == 0)
+        if (gather_offset(in->gather, group, topic, id, &known) == 0)
             continue;
-        if (*room == 0 || gather_commit(f->gather, group, topic, id, 0, on_committed, in) != 0)
+        if (*room == 0 || gather_commit(in->gather, group, topic, id, 0, on_committed, in) != 0)
             return false;
         in->writes++;
         --*room;
@@ -262,7 +263,7 @@ static bool introduce_broadcasters(struct introducer *in, const struct json *fir
     const struct json *m = first;
     for (; m && count < MEMBERS_AT_ONCE; m = m->next) {
         struct reader_id id = {t->uid, STR(""), json_get_str(m, "group"), json_get_str(m, "clientId")};
-        count += reader_tracker_introduce(in->f, &id, on_member_recorded, in);
+        count += reader_tracker_introduce(in->reader_tracker, &id, on_member_recorded, in);
     }
     in->writes += count;
     return !m;
@@ -493,11 +494,14 @@ void introducer_poke(struct introducer *in)
         timer_start(&in->next, 0);
 }
 
-struct introducer *introducer_new(const struct front *f, const struct registrar *registrar,
+struct introducer *introducer_new(const struct front *f, struct gather *gather,
+                                  struct reader_tracker *reader_tracker, const struct registrar *registrar,
                                   const struct routing *routing)
 {
     struct introducer *in = mem_new(1, sizeof *in);
     in->f = f;
+    in->gather = gather;
+    in->reader_tracker = reader_tracker;
     in->registrar = registrar;
     in->routing = routing;
     timer_init(&in->next, f->loop, step, in);

@@ -21,8 +21,11 @@
 #include "broker/routing/routing.h"
 
 struct introducer;
+struct gather;
+struct reader_tracker;
 
-struct introducer *introducer_new(const struct front *f, const struct registrar *registrar,
+struct introducer *introducer_new(const struct front *f, struct gather *gather,
+                                  struct reader_tracker *reader_tracker, const struct registrar *registrar,
                                   const struct routing *routing);
 /* Before the registrar goes. NULL is allowed. */
 void introducer_free(struct introducer *in);

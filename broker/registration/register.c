@@ -67,7 +67,7 @@ static bool awaits_migration(const struct registrar *r)
 static bool stays_away(const struct registrar *r)
 {
     return awaits_migration(r) || gate_role(r->f->gate)->superseded ||
-           replica_drain_is_withdrawn(r->f->replica_drain);
+           replica_drain_is_withdrawn(r->replica_drain);
 }
 
 static struct edition edition_now(const struct registrar *r)
@@ -429,7 +429,7 @@ static void ask(struct nameserver *ns)
     }
     if (stays_away(r) && (ns->registered || ns->asking))
         disconnect(ns);
-    if (replica_drain_is_withdrawn(r->f->replica_drain))
+    if (replica_drain_is_withdrawn(r->replica_drain))
         ns->awaited_ms = 0; /* It is asked nothing, so its silence is no alarm. */
     if (is_newcomer(r->f) || stays_away(r)) {
         timer_start(&ns->next, REGISTER_RETRY_MS);
@@ -631,9 +631,10 @@ void nameserver_part(struct nameserver *ns)
     }
 }
 
-void registrar_init(struct registrar *r, struct front *f)
+void registrar_init(struct registrar *r, struct front *f, struct replica_drain *replica_drain)
 {
     r->f = f;
+    r->replica_drain = replica_drain;
     timer_init(&r->period, f->loop, on_period, r);
     timer_init(&r->soon, f->loop, ask_all, r);
     timer_init(&r->patience, f->loop, release_waiters, r);

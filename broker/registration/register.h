@@ -37,6 +37,7 @@
 #define REGISTER_WAIT_MS       200u
 
 struct registrar;
+struct replica_drain;
 
 /* Between two registrations because of topics. 25 topics: 1 ms; 75,000: 3 s. */
 static inline uint32_t register_gap_ms(uint32_t topics)
@@ -45,7 +46,13 @@ static inline uint32_t register_gap_ms(uint32_t topics)
 }
 
 /* `addresses` is namesrvAddr (settings_nameservers; "" = none). ERR_INVALID names a bad address. */
-int registrar_new(struct front *f, const char *addresses, struct registrar **out, struct err *err) MUSTCHECK;
+int registrar_new(struct front *f, struct replica_drain *replica_drain, const char *addresses,
+                  struct registrar **out, struct err *err) MUSTCHECK;
+/* The same with the addresses of the settings. */
+int registrar_open(struct front *f, struct replica_drain *replica_drain, struct registrar **out,
+                   struct err *err) MUSTCHECK;
+/* Follows namesrvAddr, which updateBrokerConfig may have changed, and does registrar_poke. */
+void registrar_refresh(struct registrar *r);
 /* The setting may have changed. After an error the old list stays. */
 int registrar_follow(struct registrar *r, const char *addresses, struct err *err) MUSTCHECK;
 void registrar_free(struct registrar *r);

@@ -109,14 +109,15 @@ int registrar_follow(struct registrar *r, const char *addresses, struct err *err
     return 0;
 }
 
-int registrar_new(struct front *f, const char *addresses, struct registrar **out, struct err *err)
+int registrar_new(struct front *f, struct replica_drain *replica_drain, const char *addresses,
+                  struct registrar **out, struct err *err)
 {
     struct registrar *r = mem_new(1, sizeof *r);
-    registrar_init(r, f);
+    registrar_init(r, f, replica_drain);
     if (f->settings->group_address) {
         r->group = mem_new(1, sizeof *r->group);
         r->group->for_group = true;
-        registrar_init(r->group, f);
+        registrar_init(r->group, f, replica_drain);
     }
     timer_init(&r->look, f->loop, look, r);
     int rc = registrar_follow(r, addresses, err);
@@ -221,4 +222,23 @@ bool registrar_told_templates(const struct registrar *r)
             return false;
     }
     return true;
+}
+
+int registrar_open(struct front *f, struct replica_drain *replica_drain, struct registrar **out,
+                   struct err *err)
+{
+    struct buf *setting = settings_nameservers(f->settings);
+    int rc = registrar_new(f, replica_drain, (const char *)setting->data, out, err);
+    buf_unref(setting);
+    return rc;
+}
+
+void registrar_refresh(struct registrar *r)
+{
+    struct err err;
+    struct buf *setting = settings_nameservers(r->f->settings);
+    if (registrar_follow(r, (const char *)setting->data, &err) != 0)
+        LOG_WARN_EVERY(10000, "the old nameservers stay", "cause=\"%s\"", err.text);
+    buf_unref(setting);
+    registrar_poke(r);
 }

@@ -51,6 +51,7 @@ struct nameserver {
 
 struct registrar {
     struct front *f;
+    struct replica_drain *replica_drain;
     /* With groupAddress a second registrar registers that. It has no list: its servers are these, in this order. */
     struct registrar *group;
     bool for_group; /* this is that second one */
@@ -77,7 +78,7 @@ struct registrar {
 };
 
 /* Sets up the timers of a zeroed registrar, and takes them down with all that register.c holds. */
-void registrar_init(struct registrar *r, struct front *f);
+void registrar_init(struct registrar *r, struct front *f, struct replica_drain *replica_drain);
 void registrar_release(struct registrar *r);
 
 /* Registers there in the next turn. */

@@ -84,14 +84,14 @@ static bool read_message(const struct request *req, struct pop_batch_ack *messag
 }
 
 /* The replica that serves a gRPC client may be a follower, or belong to another broker group, so it reports here. */
-static void note_failure(const struct request *req)
+static void note_failure(const struct consume_handlers *handlers, const struct request *req)
 {
     static const char *const causes[POP_FAILURES] = {
         [POP_BODY_CORRUPT] = "the body is flagged as compressed, and cannot be inflated",
         [POP_BODY_TOO_LARGE] = "the body is too large for a gRPC response",
         [POP_OUT_OF_MEMORY] = "the response exceeds the memory limit of its gRPC connection",
     };
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct remoting_cmd *cmd = req->cmd;
     int64_t failure = remoting_i64_or(cmd, FIELD_FAILURE, POP_NO_FAILURE);
     if (failure <= POP_NO_FAILURE || failure >= POP_FAILURES || req->repeated)
@@ -102,26 +102,28 @@ static void note_failure(const struct request *req)
     uint32_t queue_id = remoting_has(cmd, FIELD_LITE_TOPIC) ? FAILURES_LITE_QUEUE
                                                             : (uint32_t)remoting_i64_or(cmd, "queueId", 0);
     if (t && group)
-        failures_note(f, (struct group_queue){str_of(group->name), t->uid, queue_id},
+        failures_note(handlers->group_progress, (struct group_queue){str_of(group->name), t->uid, queue_id},
                       (uint64_t)remoting_i64_or(cmd, "offset", 0), causes[failure]);
 }
 
 void handle_ack(struct request *req)
 {
-    note_failure(req);
-    if (lite_serves_ack(req))
+    const struct consume_handlers *handlers = req->user;
+    note_failure(handlers, req);
+    if (lite_serves_ack(handlers->lite, req))
         return;
     struct pop_batch_ack message;
     if (!read_message(req, &message))
         return;
     if (remoting_bool_or(req->cmd, FIELD_DEAD_LETTER, false))
-        ack_dead_letter(req, &message, answer_ack);
+        ack_dead_letter(handlers->pops, req, &message, answer_ack);
     else
-        ack_messages(req, &message, 1, answer_ack);
+        ack_messages(handlers->pops, req, &message, 1, answer_ack);
 }
 
 void handle_batch_ack(struct request *req)
 {
+    const struct consume_handlers *handlers = req->user;
     struct pop_batch_ack *acks = mem_resize(NULL, POP_BATCH_ACKS_MAX, sizeof *acks);
     struct json_doc *doc = NULL;
     struct err err;
@@ -132,15 +134,16 @@ void handle_batch_ack(struct request *req)
     else if (count == 0)
         reply_code(&req->reply, RC_NO_MESSAGE, "the batch ack names no message");
     else
-        ack_messages(req, acks, count, answer_batch);
+        ack_messages(handlers->pops, req, acks, count, answer_batch);
     json_free(doc);
     free(acks);
 }
 
 void handle_change_invisible(struct request *req)
 {
-    note_failure(req);
-    if (lite_serves_ack(req))
+    const struct consume_handlers *handlers = req->user;
+    note_failure(handlers, req);
+    if (lite_serves_ack(handlers->lite, req))
         return;
     const struct remoting_cmd *cmd = req->cmd;
     struct change_request request = {.keeps_handle = remoting_bool_or(cmd, FIELD_KEEP_HANDLE, false),
@@ -152,5 +155,5 @@ void handle_change_invisible(struct request *req)
     if (remoting_i64(cmd, "invisibleTime", &request.invisible_ms) != 0 && !request.backs_off)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "invisibleTime is missing or not a number");
     else
-        ack_change_invisible(req, &request);
+        ack_change_invisible(handlers->pops, req, &request);
 }

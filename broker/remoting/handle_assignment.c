@@ -187,7 +187,7 @@ static void respond(struct assignment *a, const struct json *route)
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    if (route && (a->strategy == STRATEGY_ALL || find_rank(a->request->user, a)))
+    if (route && (a->strategy == STRATEGY_ALL || find_rank(a->request->context, a)))
         write_assignments(a, route, &w);
     jw_end_object(&w);
     reply_body(&a->request->reply, &body);
@@ -227,19 +227,20 @@ static void on_route(void *arg, int err, const struct remoting_cmd *response)
 static void on_members(void *arg, struct clients *remote)
 {
     struct assignment *a = arg;
-    const struct front *f = a->request->user;
+    const struct client_handlers *handlers = a->request->user;
     a->remote = remote;
-    if (gate_role(f->gate)->serving) {
-        route_lookup_start(f->route_lookup, str_of(a->topic), on_route, a);
+    if (gate_role(handlers->f->gate)->serving) {
+        route_lookup_start(handlers->route_lookup, str_of(a->topic), on_route, a);
     } else {
         gate_again(a->request);
         assignment_free(a);
     }
 }
 
-static void start(const struct request *req, const struct assignment *question)
+static void start(const struct client_handlers *handlers, const struct request *req,
+                  const struct assignment *question)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct assignment *a = mem_copy(question, sizeof *question);
     const struct topic *t = state_topic(f->state, str_of(a->topic));
     const struct request_mode *mode = t ? state_request_mode(f->state, str_of(a->group), t) : NULL;
@@ -250,8 +251,8 @@ static void start(const struct request *req, const struct assignment *question)
     a->pops = mode->pop && a->strategy != STRATEGY_ALL; /* Members that broadcast share no leases. */
     a->share_queues = a->pops && mode->share_queues > 0 ? (uint64_t)mode->share_queues : 0;
     a->request = gate_keep(req);
-    if (remote_members_are_likely(f, str_of(a->group)))
-        remote_members_find(f, str_of(a->group), on_members, a);
+    if (remote_members_are_likely(handlers->remote_members, str_of(a->group)))
+        remote_members_find(handlers->remote_members, str_of(a->group), on_members, a);
     else
         on_members(a, NULL);
 }
@@ -282,17 +283,17 @@ static int read_question(const struct json *body, struct assignment *a, struct e
 
 void handle_assignment(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct client_handlers *handlers = req->user;
     struct assignment a = {0};
     struct json_doc *doc = NULL;
     struct err err;
     if (json_parse(req->cmd->body, QUESTION_NODES_MAX, &doc, &err) != 0 ||
         read_question(json_root(doc), &a, &err) != 0) {
         reply_err(&req->reply, &err);
-    } else if (gate_is_full(f->gate, req->frame.len)) {
+    } else if (gate_is_full(handlers->f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
     } else {
-        start(req, &a);
+        start(handlers, req, &a);
     }
     json_free(doc);
 }

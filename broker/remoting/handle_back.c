@@ -39,20 +39,22 @@ static int64_t tries_of(const struct message *m)
 }
 
 /* Where it goes, and when. */
-static void find_way(const struct front *f, const struct group *g, const struct message *m, struct back *b)
+static void find_way(const struct group *g, const struct message *m, struct back *b)
 {
+    const struct send_handlers *handlers = b->request->user;
     int64_t tries = b->tries_max >= 0 ? b->tries_max : g->retry_max_times;
     int64_t level = b->level != 0 ? b->level : FIRST_RETRY_LEVEL + tries_of(m);
     bool dead = level < 0 || tries_of(m) >= tries;
     snprintf(b->topic, sizeof b->topic, "%s%s", dead ? DLQ_PREFIX : RETRY_PREFIX, g->name);
     if (!dead)
-        b->delay = delay_of_level(
-            f->delays, level < PARKING_LEVELS_MAX ? (uint32_t)level : PARKING_LEVELS_MAX, clock_wall_ms());
+        b->delay = delay_of_level(handlers->delays,
+                                  level < PARKING_LEVELS_MAX ? (uint32_t)level : PARKING_LEVELS_MAX,
+                                  clock_wall_ms());
 }
 
 static void store_back(struct pending *p, const struct message *was, struct back *b)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     uint8_t properties[MESSAGE_PROPERTIES_MAX];
     struct message m = *was;
     m.topic = str_of(b->topic);
@@ -83,7 +85,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 {
     struct back *b = arg;
     struct pending *p = b->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     const struct group *g = state_group(f->state, str_of(b->group));
     (void)bytes;
     if (!gate_can_read(f->gate) || !gate_can_write(f->gate)) { /* not any more: the next leader does it */
@@ -95,7 +97,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else if (!admission_allows_message(f->admission, p, m)) {
         gate_end(p);
     } else {
-        find_way(f, g, m, b);
+        find_way(g, m, b);
         if (front_has_topic(f, p, b->topic))
             store_back(p, m, b);
     }
@@ -115,7 +117,7 @@ static struct back *back_new(const struct request *req, const struct group *g)
 
 void handle_send_back(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t position;
     const struct group *g = front_find_group(f, req, remoting_str(req->cmd, "group"));
     if (!g)

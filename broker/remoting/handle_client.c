@@ -3,7 +3,6 @@
  * the wish to hear who leads (WATCH_LEADER). Follows RocketMQ's ClientManageProcessor.
  */
 #include "broker/clients/clients.h"
-#include "broker/clients/go_polls.h"
 #include "broker/clients/member_copies.h"
 #include "broker/filter/filters.h"
 #include "broker/pop/pop.h"
@@ -81,12 +80,13 @@ static struct client_group *join(const struct front *f, enum client_kind kind, s
     return NULL;
 }
 
-static void join_producer(const struct front *f, struct str name, const struct client *who,
+static void join_producer(const struct client_handlers *handlers, struct str name, const struct client *who,
                           struct err *refusal)
 {
-    bool was_away = !clients_group(f->clients, CLIENT_PRODUCER, name);
-    if (join(f, CLIENT_PRODUCER, name, who, refusal) && was_away && state_half_count_of(f->state, name) > 0)
-        hasten_start(f->hasten);
+    bool was_away = !clients_group(handlers->f->clients, CLIENT_PRODUCER, name);
+    if (join(handlers->f, CLIENT_PRODUCER, name, who, refusal) && was_away &&
+        state_half_count_of(handlers->f->state, name) > 0)
+        hasten_start(handlers->hasten);
 }
 
 /* The digest is a sum, since clients list their topics in any order. They add the retry topic by themselves, or not. */
@@ -126,26 +126,28 @@ static void subscribe(const struct front *f, struct client_group *g, const struc
 }
 
 /* A broadcasting member reads only the topics in its own list, if the heartbeat has one. */
-static void note_readers(const struct front *f, const struct client_group *g, const struct client *who,
-                         const struct json *list)
+static void note_readers(const struct client_handlers *handlers, const struct client_group *g,
+                         const struct client *who, const struct json *list)
 {
     if (g->model.broadcasting && list) {
         for (const struct json *s = list->first; s; s = s->next)
             if (clients_subscription(g, json_get_str(s, "topic")))
-                reader_tracker_on_topic(f, str_of(g->name), state_topic(f->state, json_get_str(s, "topic")),
+                reader_tracker_on_topic(handlers->reader_tracker, str_of(g->name),
+                                        state_topic(handlers->f->state, json_get_str(s, "topic")),
                                         str_of(who->id));
         return;
     }
     struct walk walk;
-    clients_walk_subscriptions(f->clients, g, &walk);
+    clients_walk_subscriptions(handlers->f->clients, g, &walk);
     for (const struct subscription *s; (s = walk_next(&walk));)
-        reader_tracker_on_topic(f, str_of(g->name), state_topic(f->state, str_of(s->topic)),
+        reader_tracker_on_topic(handlers->reader_tracker, str_of(g->name),
+                                state_topic(handlers->f->state, str_of(s->topic)),
                                 g->model.broadcasting ? str_of(who->id) : STR(""));
     walk_end(&walk);
 }
 
-static void note_pop_filters(const struct front *f, const struct client_group *g, const struct client *who,
-                             const struct json *list, bool is_repeated)
+static void note_pop_filters(const struct client_handlers *handlers, const struct client_group *g,
+                             const struct client *who, const struct json *list, bool is_repeated)
 {
     for (const struct json *s = list ? list->first : NULL; s; s = s->next) {
         struct pop_subscription subscription = {.group = str_of(g->name),
@@ -158,9 +160,9 @@ static void note_pop_filters(const struct front *f, const struct client_group *g
                                                 .is_repeated = is_repeated};
         if (str_starts(subscription.topic, RETRY_PREFIX) || !clients_subscription(g, subscription.topic))
             continue;
-        pop_note_subscription(f, &subscription);
+        pop_note_subscription(handlers->pops, &subscription);
         if (!who->grpc) /* A gRPC client is registered at the leader too. */
-            peer_subscriptions_send(f, &subscription);
+            peer_subscriptions_send(handlers->f, &subscription);
     }
 }
 
@@ -170,9 +172,10 @@ static uint32_t subscriptions_digest(const struct client_group *g, const struct 
     return member ? member->wishes_digest : 0;
 }
 
-static void join_consumer(const struct front *f, const struct json *consumer, bool with_subscriptions,
-                          const struct client *who, struct err *refusal)
+static void join_consumer(const struct client_handlers *handlers, const struct json *consumer,
+                          bool with_subscriptions, const struct client *who, struct err *refusal)
 {
+    const struct front *f = handlers->f;
     struct str name = json_get_str(consumer, "groupName");
     struct client_group *g = join(f, CLIENT_CONSUMER, name, who, refusal);
     if (!g)
@@ -187,26 +190,27 @@ static void join_consumer(const struct front *f, const struct json *consumer, bo
         clients_subscribed(f->clients, g);
         note_wishes(f, g, who, list);
         clients_set_sticky(f->clients, g, str_of(who->id), json_get(consumer, "stickyTopics"));
-        member_copies_on_heartbeat(f->member_copies, g, who, list);
+        member_copies_on_heartbeat(handlers->member_copies, g, who, list);
     }
     front_want_group(f, name, !model.broadcasting);
-    note_readers(f, g, who, with_subscriptions ? list : NULL);
+    note_readers(handlers, g, who, with_subscriptions ? list : NULL);
     if (with_subscriptions && !model.broadcasting)
-        note_pop_filters(f, g, who, list, subscriptions_digest(g, who) == old_digest);
+        note_pop_filters(handlers, g, who, list, subscriptions_digest(g, who) == old_digest);
 }
 
 /* One process sends one heartbeat for all its groups. A group that is refused does not keep the others out. */
-static void join_all(const struct request *req, const struct json *heartbeat, const struct client *who)
+static void join_all(const struct client_handlers *handlers, const struct request *req,
+                     const struct json *heartbeat, const struct client *who)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct err refusal = {0};
     const struct json *list = json_get(heartbeat, "producerDataSet");
     for (const struct json *n = list ? list->first : NULL; n; n = n->next)
-        join_producer(f, json_get_str(n, "groupName"), who, &refusal);
+        join_producer(handlers, json_get_str(n, "groupName"), who, &refusal);
     list = json_get(heartbeat, "consumerDataSet");
     for (const struct json *n = list ? list->first : NULL; n; n = n->next)
-        join_consumer(f, n, !json_get_bool(heartbeat, "withoutSub", false), who, &refusal);
-    go_polls_on_heartbeat(f->go_polls, req, heartbeat);
+        join_consumer(handlers, n, !json_get_bool(heartbeat, "withoutSub", false), who, &refusal);
+    f->raise(f, &(struct front_event){EVENT_HEARTBEAT, .heartbeat = {req, heartbeat}});
     clients_settle(f->clients);
     if (refusal.code != 0) {
         reply_err(&req->reply, &refusal);
@@ -221,6 +225,7 @@ static void join_all(const struct request *req, const struct json *heartbeat, co
 
 void handle_heartbeat(struct request *req)
 {
+    const struct client_handlers *handlers = req->user;
     struct json_doc *doc;
     struct err err;
     if (json_parse(req->cmd->body, HEARTBEAT_NODES_MAX, &doc, &err) != 0) {
@@ -231,26 +236,26 @@ void handle_heartbeat(struct request *req)
     struct client who;
     if (read_client(req, json_get_str(root, "clientID"), &who)) {
         who.grpc = json_get_bool(root, FIELD_GRPC, false);
-        join_all(req, root, &who);
+        join_all(handlers, req, root, &who);
     }
     json_free(doc);
 }
 
 void handle_watch_leader(struct request *req)
 {
-    const struct front *f = req->user;
-    watchers_add(f->watchers, req, f->settings->broker_name);
+    const struct client_handlers *handlers = req->user;
+    watchers_add(handlers->watchers, req, handlers->f->settings->broker_name);
 }
 
 void handle_unregister(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct client_handlers *handlers = req->user;
     struct str client_id = remoting_str(req->cmd, "clientID");
-    clients_leave(f->clients, CLIENT_PRODUCER, remoting_str(req->cmd, "producerGroup"), client_id,
+    clients_leave(handlers->f->clients, CLIENT_PRODUCER, remoting_str(req->cmd, "producerGroup"), client_id,
                   req->handle.id);
     /* This is for a member whose heartbeat has not come here. Any other is reported when its link ends. */
-    member_copies_on_leave(f->member_copies, remoting_str(req->cmd, "consumerGroup"), client_id);
-    clients_leave(f->clients, CLIENT_CONSUMER, remoting_str(req->cmd, "consumerGroup"), client_id,
+    member_copies_on_leave(handlers->member_copies, remoting_str(req->cmd, "consumerGroup"), client_id);
+    clients_leave(handlers->f->clients, CLIENT_CONSUMER, remoting_str(req->cmd, "consumerGroup"), client_id,
                   req->handle.id);
     reply_ok(&req->reply);
 }
@@ -258,20 +263,20 @@ void handle_unregister(struct request *req)
 /* A Java consumer with an SQL condition asks this at its start, and does not start after a refusal. */
 void handle_check_client_config(struct request *req)
 {
+    const struct client_handlers *handlers = req->user;
     struct json_doc *doc;
     struct err err;
     if (json_parse(req->cmd->body, HEARTBEAT_NODES_MAX, &doc, &err) != 0) {
         reply_err(&req->reply, &err);
         return;
     }
-    const struct front *f = req->user;
     const struct json *subscription = json_get(json_root(doc), "subscriptionData");
     struct str type = json_get_str(subscription, "expressionType");
     struct filter *filter = NULL;
     int32_t code =
         filters_is_by_tags(type)
             ? 0
-            : filters_get(f->filters, type, json_get_str(subscription, "subString"), &filter, &err);
+            : filters_get(handlers->filters, type, json_get_str(subscription, "subString"), &filter, &err);
     if (code == 0)
         reply_ok(&req->reply);
     else

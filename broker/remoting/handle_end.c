@@ -43,13 +43,13 @@ static void on_ended(struct pending *p, int err, const struct dl_entry *e, const
 static void end(struct pending *p, const struct half *h, enum half_outcome outcome, const struct message *m,
                 uint64_t due_ms)
 {
-    gate_propose_kept(p, CMD_HALF_END, half_end_pack(p->user, h, outcome, m, due_ms), on_ended);
+    gate_propose_kept(p, CMD_HALF_END, half_end_pack(p->context, h, outcome, m, due_ms), on_ended);
 }
 
 /* It is not undecided, or not what the sender thinks. */
 static void answer_decided(struct pending *p, uint64_t queue_offset, enum half_outcome outcome)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     const char *why;
     int32_t code = state_decided(f->state, queue_offset, outcome, &why);
     if (code != 0)
@@ -79,16 +79,17 @@ static bool is_other_message(const struct decision *d, const struct message *hal
     return named.len > 0 && id.len > 0 && !str_eq(named, id) && !str_is(named, offset_id);
 }
 
-static void deliver(struct pending *p, const struct half *h, const struct message *half)
+static void deliver(const struct send_handlers *handlers, struct pending *p, const struct half *h,
+                    const struct message *half)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     uint8_t properties[MESSAGE_PROPERTIES_MAX], translated[MESSAGE_PROPERTIES_MAX];
     struct message m = *half;
     struct delay delay;
     bool good = unpark_message(&m);
     const struct topic *t = state_topic(f->state, m.topic);
     if (!t)
-        questions_note(f->questions, h->position, ANSWER_COMMIT);
+        questions_note(handlers->questions, h->position, ANSWER_COMMIT);
     if (good && state_is_imported(f->state, h->position))
         name_logical_queue(&m, t, translated);
     /* De-duplication was done when the half message came. */
@@ -99,7 +100,7 @@ static void deliver(struct pending *p, const struct half *h, const struct messag
     /* The delay that its sender wants was checked when the half message came. It counts from the commit on. */
     struct known_properties known;
     known_properties_read(&known, m.properties);
-    if (delay_read(f->delays, f->settings->timer_max_s, &known, m.store_ms, &delay, NULL) != 0)
+    if (delay_read(handlers->delays, f->settings->timer_max_s, &known, m.store_ms, &delay, NULL) != 0)
         delay.due_ms = 0;
     if (delay.due_ms == 0 || !t || !t->static_topic) /* A parked message keeps its logical queue. */
         fit_queue(&m, t, gate_role(f->gate)->term);
@@ -108,7 +109,7 @@ static void deliver(struct pending *p, const struct half *h, const struct messag
     else if (!str_is(m.topic, TOPIC_OUTBOX))
         m.properties = properties_unparked(m.properties, properties);
     if (good && t && str_is(m.topic, TOPIC_OUTBOX)) {
-        static_commit_elsewhere(p, &m, half_end_pack(f, h, HALF_COMMITTED, &m, 0));
+        static_commit_elsewhere(handlers->statics, p, &m, half_end_pack(f, h, HALF_COMMITTED, &m, 0));
     } else if (good && m.properties.p) {
         end(p, h, HALF_COMMITTED, &m, delay.due_ms);
     } else {
@@ -121,8 +122,9 @@ static void deliver(struct pending *p, const struct half *h, const struct messag
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     const struct decision *d = arg;
+    const struct send_handlers *handlers = d->request->user;
     struct pending *p = d->request;
-    const struct front *f = p->user;
+    const struct front *f = handlers->f;
     const struct half *h = state_half(f->state, d->position);
     (void)bytes;
     if (!gate_can_read(f->gate) || !gate_can_write(f->gate)) { /* not any more: the next leader does it */
@@ -140,7 +142,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
                "place");
         gate_end(p);
     } else if (d->outcome == HALF_COMMITTED) {
-        deliver(p, h, m);
+        deliver(handlers, p, h, m);
     } else {
         end(p, h, d->outcome, NULL, 0);
     }
@@ -150,7 +152,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 static void fetch_half(struct pending *p, const struct half *h, enum half_outcome outcome,
                        struct str message_id)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct decision *d = mem_new(1, sizeof *d + message_id.len + 1);
     *d = (struct decision){p, h->position, h->queue_offset, outcome};
     (void)str_copy(message_id, d->message_id, message_id.len + 1);
@@ -161,7 +163,8 @@ static void fetch_half(struct pending *p, const struct half *h, enum half_outcom
 
 void handle_end_transaction(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct send_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     int64_t position, queue_offset, decision;
     if (remoting_i64(req->cmd, "commitLogOffset", &position) != 0 ||
         remoting_i64(req->cmd, "tranStateTableOffset", &queue_offset) != 0 ||
@@ -179,14 +182,14 @@ void handle_end_transaction(struct request *req)
         !was_asked && (dl_epoch_of(gate_role(f->gate)->term) > 0 || state_static_count(f->state) > 0);
     struct str message_id = may_be_stale ? remoting_str(req->cmd, "msgId") : STR("");
     if (was_asked)
-        questions_answered(f->questions, table_position, loop_now_ms(f->loop));
+        questions_answered(handlers->questions, table_position, loop_now_ms(f->loop));
     const struct half *h = state_half(f->state, table_position);
     struct str group = remoting_str(req->cmd, "producerGroup");
     bool is_foreign = h && !str_is(group, h->group);
     enum half_outcome outcome = decision == SYS_COMMIT ? HALF_COMMITTED : HALF_ROLLED_BACK;
     if (decision == SYS_UNKNOWN) {
         if (h && !is_foreign)
-            questions_note(f->questions, h->position, ANSWER_UNKNOWN);
+            questions_note(handlers->questions, h->position, ANSWER_UNKNOWN);
         reply_ok(&req->reply);
     } else if (is_foreign) {
         refuse(&req->reply, RC_SYSTEM_ERROR, "the transaction is one of another producer group");

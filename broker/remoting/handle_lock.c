@@ -48,7 +48,7 @@ static void wish_release(struct wish *w)
 /* Which queues are listed depends on the request alone, because its body is read again after the commit. */
 static bool add_queue(struct wish *w, const struct json *q, const struct pending *p, char **text)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct str name = json_get_str(q, "topic"), broker = json_get_str(q, "brokerName");
     int64_t id = json_get_i64(q, "queueId", -1);
     if (id < 0 || id >= QUEUES_MAX || name.len > TOPIC_NAME_MAX || !str_copy(name, *text, name.len + 1))
@@ -197,8 +197,8 @@ struct lock_split {
 
 static void finish_split(struct lock_split *split)
 {
-    const struct front *f = split->request->user;
-    LL_DELETE(*f->lock_splits, split);
+    const struct consume_handlers *handlers = split->request->user;
+    LL_DELETE(handlers->lock_splits->first, split);
     if (split->starts_over && !split->is_refused) { /* Both commands can be repeated. */
         gate_again(split->request);
     } else {
@@ -220,7 +220,7 @@ static void on_part(void *arg, int err, const struct dl_entry *e, const struct s
     (void)e;
     const struct part *part = arg;
     struct lock_split *split = part->split;
-    const struct front *f = split->request->user;
+    const struct front *f = split->request->context;
     if ((err == ERR_NOT_LEADER || err == ERR_LOST) && loop_now_ms(f->loop) < split->request->deadline_ms)
         split->starts_over = true;
     else if (!split->is_refused)
@@ -236,7 +236,7 @@ static void on_part(void *arg, int err, const struct dl_entry *e, const struct s
 /* Proposes further commands until `limit` are undecided. */
 static void propose_parts(struct lock_split *split, uint32_t limit)
 {
-    const struct front *f = split->request->user;
+    const struct front *f = split->request->context;
     while (!split->starts_over && !split->is_refused && split->undecided < limit &&
            split->proposed * COMMAND_QUEUES < split->wish.count) {
         uint32_t i = split->proposed++;
@@ -248,41 +248,43 @@ static void propose_parts(struct lock_split *split, uint32_t limit)
 }
 
 /* Takes over the wish. */
-static void propose_split(const struct request *req, struct wish *w, uint32_t kind)
+static void propose_split(const struct consume_handlers *handlers, const struct request *req, struct wish *w,
+                          uint32_t kind)
 {
-    const struct front *f = req->user;
     uint32_t count = (w->count + COMMAND_QUEUES - 1) / COMMAND_QUEUES;
     struct lock_split *split = mem_new(1, sizeof *split + count * sizeof(struct part));
     split->request = gate_keep(req);
     split->wish = *w;
     split->kind = kind;
     split->answer = begin_answer(&split->body);
-    LL_PREPEND(*f->lock_splits, split);
+    LL_PREPEND(handlers->lock_splits->first, split);
     propose_parts(split, PARTS_AT_ONCE);
 }
 
 /* A client's locks and unlocks keep their order. Otherwise the rest of an unlock could undo a later lock. */
-static void propose_earlier_requests(const struct front *f, const struct wish *w, uint32_t kind)
+static void propose_earlier_requests(const struct consume_handlers *handlers, const struct wish *w,
+                                     uint32_t kind)
 {
-    for (struct lock_split *split = *f->lock_splits; split; split = split->next)
+    for (struct lock_split *split = handlers->lock_splits->first; split; split = split->next)
         if (split->kind != kind && strcmp(split->wish.group, w->group) == 0 &&
             strcmp(split->wish.client_id, w->client_id) == 0)
             propose_parts(split, UINT32_MAX);
 }
 
-static void handle(struct request *req, uint32_t kind, pending_fn done)
+static void handle(const struct consume_handlers *handlers, struct request *req, uint32_t kind,
+                   pending_fn done)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct wish w;
-    if (static_serves_locks(req) || !read_request(req, &w))
+    if (static_serves_locks(handlers->statics, req) || !read_request(req, &w))
         return;
-    propose_earlier_requests(f, &w, kind);
+    propose_earlier_requests(handlers, &w, kind);
     if (w.count <= COMMAND_QUEUES) {
         gate_propose(req, kind, pack(f, &w, kind, 0), done);
     } else if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
     } else {
-        propose_split(req, &w, kind);
+        propose_split(handlers, req, &w, kind);
         return;
     }
     wish_release(&w);
@@ -290,10 +292,12 @@ static void handle(struct request *req, uint32_t kind, pending_fn done)
 
 void handle_lock(struct request *req)
 {
-    handle(req, CMD_QUEUES_LOCK, on_locked);
+    const struct consume_handlers *handlers = req->user;
+    handle(handlers, req, CMD_QUEUES_LOCK, on_locked);
 }
 
 void handle_unlock(struct request *req)
 {
-    handle(req, CMD_QUEUES_UNLOCK, gate_reply_result);
+    const struct consume_handlers *handlers = req->user;
+    handle(handlers, req, CMD_QUEUES_UNLOCK, gate_reply_result);
 }

@@ -46,9 +46,10 @@ static bool starts_at_a_time(const struct clients *table, struct str group)
  * stored between its two questions is never delivered to the group. So the client may decide only where the
  * group passes over old messages anyway; not when the queue is empty or not made yet, when its first message is
  * young, when all its messages are meant for this group, or when the history has changed. */
-static int first_offset(const struct front *f, const struct remoting_cmd *cmd, const struct queue_ref *q,
-                        struct str group, uint64_t *offset)
+static int first_offset(const struct consume_handlers *handlers, const struct remoting_cmd *cmd,
+                        const struct queue_ref *q, struct str group, uint64_t *offset)
 {
+    const struct front *f = handlers->f;
     if (!remoting_bool_or(cmd, "setZeroIfNotFound", true) || q->queue_id < 0)
         return ERR_NOT_FOUND;
     *offset = q->min;
@@ -62,8 +63,8 @@ static int first_offset(const struct front *f, const struct remoting_cmd *cmd, c
     if (rc != ERR_NOT_FOUND)
         return rc;
     uint64_t end_at_change = 0;
-    rc =
-        rewind_start_offset(f, &(struct offset_name){group, q->topic, (uint32_t)q->queue_id}, &end_at_change);
+    rc = rewind_start_offset(f, handlers->gather,
+                             &(struct offset_name){group, q->topic, (uint32_t)q->queue_id}, &end_at_change);
     if (!group_starts_at_the_end(f->clients, group)) /* Any other group may want the older messages, too. */
         return rc == ERR_AGAIN ? 0 : rc;
     *offset = end_at_change;
@@ -90,16 +91,17 @@ static struct buf *put_leases(const struct front *f, const struct offset_name *n
     return body;
 }
 
-static void reply_offset(const struct request *req, const struct offset_name *q, uint64_t offset)
+static void reply_offset(const struct consume_handlers *handlers, const struct request *req,
+                         const struct offset_name *q, uint64_t offset)
 {
-    const struct front *f = req->user;
-    struct str finished = finished_get(f->finished, q, offset);
+    const struct front *f = req->context;
+    struct str finished = finished_get(handlers->finished, q, offset);
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     remoting_put_i64(&out, "offset", (int64_t)(offset + queue_ref_delta(req)));
     struct rewind_reader reader;
-    if (rewind_find_reader(f, req->kept, q, &reader))
-        remoting_put_i64(&out, FIELD_HISTORY, rewind_history_id(f->rewind, &reader));
+    if (rewind_find_reader(f, handlers->gather, req->kept, q, &reader))
+        remoting_put_i64(&out, FIELD_HISTORY, rewind_history_id(handlers->rewind, &reader));
     if (finished.len > 0)
         remoting_put_str(&out, FIELD_FINISHED, finished);
     struct buf *leases = remoting_bool_or(req->cmd, "leases", false) ? put_leases(f, q, &out) : NULL;
@@ -128,9 +130,10 @@ static void on_remote_members(void *arg, struct clients *remote)
 }
 
 /* A new consumer's heartbeat may have reached only a follower so far. Returns true if the request was taken over. */
-static bool asks_other_replicas(const struct request *req, const struct queue_ref *q, struct str group)
+static bool asks_other_replicas(const struct consume_handlers *handlers, const struct request *req,
+                                const struct queue_ref *q, struct str group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (req->repeated || req->cmd->language != LANG_JAVA || f->members->count < 2 || q->min == q->max ||
         !group_name_ok(group) || group_reads_whole_queue(f, q->topic, group) ||
         clients_group(f->clients, CLIENT_CONSUMER, group) || gate_is_full(f->gate, req->frame.len))
@@ -138,7 +141,7 @@ static bool asks_other_replicas(const struct request *req, const struct queue_re
     struct start_query *query = mem_new(1, sizeof *query);
     ENSURE(str_copy(group, query->group, sizeof query->group));
     query->request = gate_keep(req);
-    remote_members_find(f, group, on_remote_members, query);
+    remote_members_find(handlers->remote_members, group, on_remote_members, query);
     return true;
 }
 
@@ -151,17 +154,18 @@ static void on_flushed(void *arg, int err, const struct state_result *refused)
 
 /* A query returns only a stored offset, which no failover takes back. It first waits for the commits that came before
  * it, because a client does not wait for its one-way commits. Returns true if the request was taken over. */
-static bool waits_for_commits(const struct request *req, const struct queue_ref *q, struct str group)
+static bool waits_for_commits(const struct consume_handlers *handlers, const struct request *req,
+                              const struct queue_ref *q, struct str group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct pending *kept = req->kept;
     uint32_t id = (uint32_t)q->queue_id;
     uint64_t newest, stored;
-    if (kept->flushed || gather_offset(f->gather, group, q->topic, id, &newest) != 0 ||
+    if (kept->flushed || gather_offset(handlers->gather, group, q->topic, id, &newest) != 0 ||
         (state_offset(f->state, group, q->topic, id, &stored) == 0 && stored == newest))
         return false;
     struct pending *p = gate_keep(req);
-    if (gather_await(f->gather, group, q->topic, id, on_flushed, p) != 0) {
+    if (gather_await(handlers->gather, group, q->topic, id, on_flushed, p) != 0) {
         reply_code(&p->reply, RC_SYSTEM_BUSY, "too many offsets are being committed");
         gate_end(p);
     }
@@ -181,15 +185,15 @@ static void on_start_loaded(void *arg, int err)
 }
 
 /* Java 4 takes an error for "no offset", and would skip to the queue's end. It gets the beginning instead. */
-static void load_start(const struct request *req, const struct queue_ref *q, const struct offset_name *name,
-                       uint64_t offset)
+static void load_start(const struct consume_handlers *handlers, const struct request *req,
+                       const struct queue_ref *q, const struct offset_name *name, uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct pending *kept = req->kept;
     if (!is_java_4(req->cmd)) {
         queue_ref_load(req, q, offset);
     } else if (kept->load_failed) {
-        reply_offset(req, name, q->min);
+        reply_offset(handlers, req, name, q->min);
     } else {
         struct pending *p = gate_keep(req);
         int rc = state_load_rows(f->state, q->topic, name->queue_id, offset, on_start_loaded, p);
@@ -201,7 +205,7 @@ static void load_start(const struct request *req, const struct queue_ref *q, con
 /* After a pull, Java 4 needs up to 30 s to move to the queue's beginning. An archive may have expired that by then. */
 static uint64_t skip_expired(const struct request *req, const struct queue_ref *q, uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (offset >= q->min || !is_java_4(req->cmd) || state_archive(f->state)->head.origin == 0)
         return offset;
     metric_add(&f->counters->pulls_too_late, 1);
@@ -210,29 +214,29 @@ static uint64_t skip_expired(const struct request *req, const struct queue_ref *
 
 void handle_offset_query(struct request *req)
 {
-    if (light_serves_queue(req) || static_serves_offset(req))
+    const struct consume_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
-    const struct front *f = req->user;
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct queue_ref q;
     uint64_t offset;
-    if (!queue_ref_read(req, &q) || (q.queue_id >= 0 && waits_for_commits(req, &q, group)))
+    if (!queue_ref_read(req, &q) || (q.queue_id >= 0 && waits_for_commits(handlers, req, &q, group)))
         return;
     int rc = q.queue_id < 0 ? ERR_NOT_FOUND
-                            : state_offset(f->state, group, q.topic, (uint32_t)q.queue_id, &offset);
+                            : state_offset(handlers->f->state, group, q.topic, (uint32_t)q.queue_id, &offset);
     struct offset_name name = {group, q.topic, (uint32_t)q.queue_id};
     struct rewind_reader reader;
-    if (rewind_find_reader(f, req->kept, &name, &reader))
-        rewind_on_offset_query(f->rewind, &reader, rc == 0);
+    if (rewind_find_reader(handlers->f, handlers->gather, req->kept, &name, &reader))
+        rewind_on_offset_query(handlers->rewind, &reader, rc == 0);
     if (rc) {
-        rc = first_offset(f, req->cmd, &q, group, &offset);
-        if (rc == 0 && asks_other_replicas(req, &q, group))
+        rc = first_offset(handlers, req->cmd, &q, group, &offset);
+        if (rc == 0 && asks_other_replicas(handlers, req, &q, group))
             return;
     }
     if (rc == ERR_AGAIN)
-        load_start(req, &q, &name, offset);
+        load_start(handlers, req, &q, &name, offset);
     else if (rc == 0)
-        reply_offset(req, &name, skip_expired(req, &q, offset));
+        reply_offset(handlers, req, &name, skip_expired(req, &q, offset));
     else
         reply_code(&req->reply, RC_QUERY_NOT_FOUND, "group %.*s has no offset on queue %d of %.*s",
                    (int)group.len, group.p, q.queue_id, (int)q.topic.len, q.topic.p);
@@ -264,11 +268,11 @@ static void refuse(const struct reply_to *to, const struct queue_ref *q, int64_t
 /* `onlyForward`, a field of our own: the client never means to go back. A commit can be late, when the follower that
  * relays it was stopped for a while; it must not take back a newer one. What is further already is committed once more,
  * so that the answer comes when that is safe. RocketMQ's clients, who may set an offset back, do not send the field. */
-static int64_t only_forward(const struct front *f, const struct queue_ref *q, struct str group,
-                            int64_t offset)
+static int64_t only_forward(const struct consume_handlers *handlers, const struct queue_ref *q,
+                            struct str group, int64_t offset)
 {
     uint64_t known;
-    int rc = gather_offset(f->gather, group, q->topic, (uint32_t)q->queue_id, &known);
+    int rc = gather_offset(handlers->gather, group, q->topic, (uint32_t)q->queue_id, &known);
     return rc == 0 && known > (uint64_t)offset ? (int64_t)known : offset;
 }
 
@@ -284,7 +288,7 @@ static bool precedes_reset(const struct remoting_cmd *cmd)
 static void reply_guarded(const struct request *req, const struct queue_ref *q, struct str group,
                           int64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint64_t stored;
     if (state_offset(f->state, group, q->topic, (uint32_t)q->queue_id, &stored) == 0 &&
         stored == (uint64_t)offset)
@@ -296,17 +300,18 @@ static void reply_guarded(const struct request *req, const struct queue_ref *q, 
 
 /* Returns true if the commit was refused, because its offset may be that of an earlier history. The part of it that is
  * safe is stored all the same. */
-static bool was_rewound(const struct request *req, const struct offset_name *q, uint64_t offset)
+static bool was_rewound(const struct consume_handlers *handlers, const struct request *req,
+                        const struct offset_name *q, uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct rewind_reader reader;
-    if (!rewind_find_reader(f, req->kept, q, &reader))
+    if (!rewind_find_reader(f, handlers->gather, req->kept, q, &reader))
         return false;
-    uint64_t safe = rewind_limit_commit(f->rewind, &reader, req, offset);
+    uint64_t safe = rewind_limit_commit(handlers->rewind, &reader, req, offset);
     if (safe == offset)
         return false;
-    if (safe != REWIND_NO_COMMIT && guard_admits_commit(f->guard, q, safe))
-        (void)gather_commit(f->gather, q->group, q->topic, q->queue_id, safe, NULL, NULL);
+    if (safe != REWIND_NO_COMMIT && guard_admits_commit(handlers->guard, q, safe))
+        (void)gather_commit(handlers->gather, q->group, q->topic, q->queue_id, safe, NULL, NULL);
     reply_code(&req->reply, precedes_reset(req->cmd) ? RC_SUCCESS : RC_PULL_OFFSET_MOVED, REWIND_REFUSAL);
     return true;
 }
@@ -324,9 +329,9 @@ static bool read_commit(const struct request *req, int64_t *offset)
 
 void handle_offset_update(struct request *req)
 {
-    if (light_serves_queue(req) || static_serves_offset(req))
+    const struct consume_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
-    const struct front *f = req->user;
     struct str group = remoting_str(req->cmd, "consumerGroup");
     struct queue_ref q;
     int64_t offset;
@@ -340,25 +345,26 @@ void handle_offset_update(struct request *req)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "consumerGroup: %s", GROUP_NAME_RULE);
     } else if (offset < 0) { /* ali-ons sends -1 for "do not know" */
         reply_ok(&req->reply);
-    } else if (was_rewound(req, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
+    } else if (was_rewound(handlers, req, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
                            (uint64_t)offset)) {
         return;
-    } else if (!guard_admits_commit(f->guard, &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
+    } else if (!guard_admits_commit(handlers->guard,
+                                    &(struct offset_name){group, q.topic, (uint32_t)q.queue_id},
                                     (uint64_t)offset)) {
         reply_guarded(req, &q, group, offset);
     } else {
-        retention_note_consumer(f->retention, group, &req->client);
+        retention_note_consumer(handlers->retention, group, &req->client);
         struct offset_name name = {group, q.topic, (uint32_t)q.queue_id};
         struct rewind_reader reader;
-        bool is_current =
-            !rewind_find_reader(f, req->kept, &name, &reader) || rewind_has_followed(f->rewind, &reader);
-        finished_put(f->finished, &name, (uint64_t)offset,
+        bool is_current = !rewind_find_reader(handlers->f, handlers->gather, req->kept, &name, &reader) ||
+                          rewind_has_followed(handlers->rewind, &reader);
+        finished_put(handlers->finished, &name, (uint64_t)offset,
                      is_current ? remoting_str(req->cmd, FIELD_FINISHED) : STR(""));
         if (remoting_bool_or(req->cmd, "onlyForward", false))
-            offset = only_forward(f, &q, group, offset);
+            offset = only_forward(handlers, &q, group, offset);
         bool waits = !req->reply.oneway;
         struct pending *p = waits ? gate_keep(req) : NULL;
-        int rc = gather_commit(f->gather, group, q.topic, (uint32_t)q.queue_id, (uint64_t)offset,
+        int rc = gather_commit(handlers->gather, group, q.topic, (uint32_t)q.queue_id, (uint64_t)offset,
                                waits ? on_committed : NULL, p);
         if (rc && waits) {
             refuse(&p->reply, &q, offset, rc);
@@ -381,7 +387,7 @@ static bool write_progress(struct answer *answer)
 
 void handle_offsets_all(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct all_offsets *a = answer_new(req, sizeof *a, write_progress);
     a->table = (struct offset_table){.w = &a->answer.w, .walk = &a->answer.walk};
     offset_table_begin(&a->table, f->state);

@@ -25,6 +25,7 @@
 
 struct backlog {
     const struct front *f;
+    const struct consume_handlers *handlers;
     const struct topic *t;
     struct str ends;
 };
@@ -117,14 +118,15 @@ static void find_awaited(const struct backlog *b, char awaited[GROUP_NAME_MAX + 
         struct str group = str_of(cut->readers[i].group);
         if (cut->readers[i].unread > 0 && group.len > 0 && is_orderly(f, b->t, group) &&
             str_copy(group, awaited, GROUP_NAME_MAX + 1))
-            pulls_on_awaited(f->pulls, group, b->t->uid, loop_now_ms(f->loop));
+            pulls_on_awaited(b->handlers->pulls, group, b->t->uid, loop_now_ms(f->loop));
     }
     cuts_free(&cuts);
 }
 
 void handle_ordered_backlog(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct consume_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     const struct topic *t = state_topic(f->state, remoting_str(req->cmd, "topic"));
     struct str given = req->cmd->body;
     if (!t) {
@@ -136,7 +138,7 @@ void handle_ordered_backlog(struct request *req)
         return;
     }
     struct buf *ends = list_ends(f->state, t);
-    struct backlog b = {.f = f, .t = t, .ends = given.len > 0 ? given : buf_str(ends)};
+    struct backlog b = {.f = f, .handlers = handlers, .t = t, .ends = given.len > 0 ? given : buf_str(ends)};
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     if (has_fence(t) && ensure_fence(&b)) {

@@ -70,7 +70,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 
 void handle_parked_list(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct due from = {.due_ms = (uint64_t)remoting_i64_or(req->cmd, "dueMs", 0),
                        .position = (uint64_t)remoting_i64_or(req->cmd, "position", 0)};
     struct due found[PAGE_ROWS + 1];

@@ -147,7 +147,7 @@ static enum pop_order order_of(const struct remoting_cmd *cmd)
 /* Returns false, and refuses the request, if the gRPC listener has taken a lite group for an ordinary one. */
 static bool fits_group(const struct request *req, struct str name)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct group *group =
         remoting_bool_or(req->cmd, FIELD_GRPC, false) ? state_group(f->state, name) : NULL;
     if (!group || !lite_group_config(group).topic[0])
@@ -159,6 +159,7 @@ static bool fits_group(const struct request *req, struct str name)
 /* bornTime is ignored. RocketMQ shortens the poll by the request's age, which goes wrong when clocks differ. */
 void handle_pop(struct request *req)
 {
+    const struct consume_handlers *handlers = req->user;
     const struct remoting_cmd *cmd = req->cmd;
     struct pop_request request = {.kind = POP_TAKE,
                                   .poll_ms = remoting_i64_or(cmd, "pollTime", 0),
@@ -177,34 +178,37 @@ void handle_pop(struct request *req)
     if (read_queue(req, &request) && fits_group(req, request.group) &&
         read_number(req, request.is_bulk ? FIELD_BULK_COUNT : "maxMsgNums", &request.count_max) &&
         read_number(req, "invisibleTime", &request.invisible_ms))
-        pop_start(req, &request);
+        pop_start(handlers->pops, req, &request);
 }
 
 void handle_peek(struct request *req)
 {
+    const struct consume_handlers *handlers = req->user;
     struct pop_request request = {.kind = POP_PEEK, .done = answer_pop};
     if (!read_queue(req, &request) || !read_number(req, "maxMsgNums", &request.count_max))
         return;
     if (request.count_max > POP_MESSAGES_MAX) /* RocketMQ refuses this only in a pop. */
         request.count_max = POP_MESSAGES_MAX;
-    pop_start(req, &request);
+    pop_start(handlers->pops, req, &request);
 }
 
 void handle_notification(struct request *req)
 {
+    const struct consume_handlers *handlers = req->user;
     struct pop_request request = {.kind = POP_NOTIFY,
                                   .poll_ms = remoting_i64_or(req->cmd, "pollTime", 0),
                                   .order = order_of(req->cmd),
                                   .done = answer_notification};
     if (read_queue(req, &request))
-        pop_start(req, &request);
+        pop_start(handlers->pops, req, &request);
 }
 
 void handle_polling_info(struct request *req)
 {
+    const struct consume_handlers *handlers = req->user;
     struct pop_request request = {0};
     uint32_t count;
-    if (!read_queue(req, &request) || !pop_count_waiting(req, &request, &count))
+    if (!read_queue(req, &request) || !pop_count_waiting(handlers->pops, req, &request, &count))
         return;
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){0});

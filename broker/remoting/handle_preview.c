@@ -82,11 +82,12 @@ static bool survey_readers(struct answer *a)
 
 static bool cut_expired_queue(struct preview *p, const struct row *row, const struct topic *t)
 {
+    const struct admin_handlers *handlers = p->answer.user;
     const struct front *f = p->answer.f;
     if (p->item == row->cut->queue_count)
         return next_row(p);
     if (p->item == 0 && p->loads == 0) {
-        struct expiry x = retention_expiry(f->retention);
+        struct expiry x = retention_expiry(handlers->retention);
         p->expired =
             expiry_topic_position(&x, t, expiry_retention_ms(&x, row->reserve_minutes, t->is_compacted));
     }
@@ -155,7 +156,7 @@ void handle_deletion_preview(struct request *req)
 {
     struct preview *p = answer_new(req, sizeof *p, cut_topic);
     p->answer.release = release;
-    p->survey = unread_new(req->user, NULL, NULL);
+    p->survey = unread_new(req->context, NULL, NULL);
     p->body = buf_copy(req->cmd->body.p, req->cmd->body.len);
     bool is_json = json_parse(buf_str(p->body), NODES_MAX, &p->doc, NULL) == 0;
     const struct json *list = is_json ? json_get(json_root(p->doc), "topics") : NULL;

@@ -23,7 +23,7 @@ static void answer(struct pending *p, const struct pull_result *r)
     remoting_put_i64(&out, "minOffset", (int64_t)(r->min_offset + delta));
     remoting_put_i64(&out, "maxOffset", (int64_t)(r->max_offset + delta));
     if (p->logical.is_set) {
-        const struct front *f = p->user;
+        const struct front *f = p->context;
         remoting_put_i64(&out, FIELD_OFFSET_DELTA, (int64_t)delta);
         remoting_put_str(&out, FIELD_STORED_BY, str_of(f->settings->broker_name));
     }
@@ -39,11 +39,12 @@ static void answer(struct pending *p, const struct pull_result *r)
 
 void handle_pull(struct request *req)
 {
+    const struct consume_handlers *handlers = req->user;
     const struct remoting_cmd *cmd = req->cmd;
     int32_t sys_flag, count;
     struct pull_order o = {.group = remoting_str(cmd, "consumerGroup"),
                            .topic = remoting_str(cmd, "topic"),
-                           .zone = ((const struct front *)req->user)->settings->follower_reads
+                           .zone = ((const struct front *)req->context)->settings->follower_reads
                                        ? remoting_str(cmd, FIELD_ZONE)
                                        : STR(""),
                            .expression_type = remoting_str(cmd, "expressionType"),
@@ -76,6 +77,6 @@ void handle_pull(struct request *req)
     o.rebalances = sys_flag & PULL_LITE;
     /* Of the other clients, Go's up to 2.1.1 do not compare tags, and all say TAG also when they mean SQL92. */
     o.compares_tags = cmd->language == LANG_JAVA && !(sys_flag & PULL_CLASS_FILTER);
-    if (!light_serves_pull(req, &o) && !static_serves_pull(req, &o))
-        pull_start(req, &o);
+    if (!light_serves_pull(handlers->lite, req, &o) && !static_serves_pull(handlers->statics, req, &o))
+        pull_start(handlers->pulling, req, &o);
 }

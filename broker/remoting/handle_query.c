@@ -63,7 +63,7 @@ static void query_free(struct query *q)
 /* `then`: gate_end or gate_again. */
 static void finish(struct query *q, void (*then)(struct pending *p))
 {
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     f->counters->queries--;
     then(q->request);
     query_free(q);
@@ -72,7 +72,7 @@ static void finish(struct query *q, void (*then)(struct pending *p))
 /* `before`: where the next page begins; 0: this is the last one. */
 static void answer(const struct query *q, dl_pos_t before)
 {
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     const char *remark = before > 0 ? "the search has reached its limit, older messages may match: ask again "
                                       "with " FIELD_BEFORE ", or with an earlier endTimestamp"
                          : q->count == 0 ? "no message has this key in this range of time"
@@ -105,7 +105,7 @@ static void answer(const struct query *q, dl_pos_t before)
 static void go_on(void *arg, int err)
 {
     struct query *q = arg;
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     err_set(&q->failed, err, "%s", err ? state_load_failure(f->state, err) : "");
     pieces_start(f->pieces, &q->work);
 }
@@ -184,7 +184,7 @@ static void look_in_log(const struct front *f, struct query *q)
 static bool step(void *arg)
 {
     struct query *q = arg;
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     if (!gate_can_read(f->gate)) { /* not any more: the next leader knows */
         finish(q, gate_again);
     } else if (q->failed.code) {
@@ -236,7 +236,7 @@ static const char *read_request(const struct remoting_cmd *cmd, struct query *q)
 /* The topic to search; NULL: the request is answered. */
 static const struct topic *admit(const struct request *req, struct query *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const char *wrong = read_request(req->cmd, q);
     const struct topic *t = wrong ? NULL : state_topic(f->state, str_of(q->topic));
     if (wrong)
@@ -255,7 +255,7 @@ static const struct topic *admit(const struct request *req, struct query *q)
 
 void handle_query_message(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct query *q = mem_new(1, sizeof *q);
     const struct topic *t = admit(req, q);
     if (!t) {

@@ -11,37 +11,40 @@
 #include "common/protocol/codes.h"
 
 /* Answers with an offset, and notes it for rewind.h, because the consumer may start pulling there. */
-static void reply_offset(const struct request *req, const struct queue_ref *q, uint64_t offset)
+static void reply_offset(const struct consume_handlers *handlers, const struct request *req,
+                         const struct queue_ref *q, uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct rewind_reader reader;
-    if (rewind_find_reader(f, req->kept, &(struct offset_name){STR(""), q->topic, (uint32_t)q->queue_id},
-                           &reader))
-        rewind_on_told(f->rewind, &reader, offset);
+    if (rewind_find_reader(f, handlers->gather, req->kept,
+                           &(struct offset_name){STR(""), q->topic, (uint32_t)q->queue_id}, &reader))
+        rewind_on_told(handlers->rewind, &reader, offset);
     reply_field(&req->reply, "offset", (int64_t)(offset + queue_ref_delta(req)));
 }
 
 void handle_offset_max(struct request *req)
 {
-    if (light_serves_queue(req) || static_serves_offset(req))
+    const struct consume_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
     struct queue_ref q;
     if (queue_ref_read(req, &q))
-        reply_offset(req, &q, q.max);
+        reply_offset(handlers, req, &q, q.max);
 }
 
 void handle_offset_min(struct request *req)
 {
-    if (light_serves_queue(req) || static_serves_offset(req))
+    const struct consume_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
-    const struct front *f = req->user;
+    const struct front *f = handlers->f;
     struct queue_ref q;
     if (!queue_ref_read(req, &q))
         return;
     struct rewind_reader reader;
-    if (rewind_find_reader(f, req->kept, &(struct offset_name){STR(""), q.topic, (uint32_t)q.queue_id},
-                           &reader))
-        rewind_on_min_query(f->rewind, &reader);
+    if (rewind_find_reader(f, handlers->gather, req->kept,
+                           &(struct offset_name){STR(""), q.topic, (uint32_t)q.queue_id}, &reader))
+        rewind_on_min_query(handlers->rewind, &reader);
     if (q.exists &&
         state_offset_at(f->state, state_topic(f->state, q.topic), (uint32_t)q.queue_id, 0).high > q.min)
         queue_ref_load(req, &q, q.min);
@@ -51,7 +54,8 @@ void handle_offset_min(struct request *req)
 
 void handle_offset_by_time(struct request *req)
 {
-    if (light_serves_queue(req) || static_serves_offset(req))
+    const struct consume_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
     struct str boundary = remoting_str(req->cmd, "boundaryType");
     bool upper = boundary.len > 0 && (boundary.p[0] == 'U' || boundary.p[0] == 'u');
@@ -64,26 +68,25 @@ void handle_offset_by_time(struct request *req)
         return;
     }
     uint64_t offset = q.max;
-    const struct front *f = req->user;
-    if (state_seek_time(f->state, q.topic, (uint32_t)q.queue_id, upper ? SEEK_UPPER : SEEK_LOWER,
+    if (state_seek_time(handlers->f->state, q.topic, (uint32_t)q.queue_id, upper ? SEEK_UPPER : SEEK_LOWER,
                         (uint64_t)(ms < 0 ? 0 : ms), &offset) == ERR_AGAIN)
         queue_ref_load(req, &q, offset);
     else
-        reply_offset(req, &q, offset);
+        reply_offset(handlers, req, &q, offset);
 }
 
 void handle_earliest_time(struct request *req)
 {
-    if (light_serves_queue(req) || static_serves_offset(req))
+    const struct consume_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
-    const struct front *f = req->user;
     struct queue_ref q;
     struct index_row row;
     uint32_t n;
     if (!queue_ref_read(req, &q))
         return;
-    int rc =
-        state_rows(f->state, q.topic, q.queue_id < 0 ? UINT32_MAX : (uint32_t)q.queue_id, q.min, 1, &row, &n);
+    int rc = state_rows(handlers->f->state, q.topic, q.queue_id < 0 ? UINT32_MAX : (uint32_t)q.queue_id,
+                        q.min, 1, &row, &n);
     if (rc == ERR_AGAIN)
         queue_ref_load(req, &q, q.min);
     else
@@ -96,7 +99,7 @@ void handle_delay_offsets(struct request *req)
     struct jw w = jw_of(&body);
     jw_object(&w);
     jw_put_object(&w, "offsetTable");
-    front_delay_offset_members(&w, req->user);
+    front_delay_offset_members(&w, req->context);
     jw_end_object(&w);
     jw_end_object(&w);
     reply_body(&req->reply, &body);

@@ -12,22 +12,22 @@
 #include "proto/command.pb-c.h"
 
 /* Returns the user that a subject names, from the replicated table or the files of ACL 1.0, or NULL. */
-static const struct account *find_user(const struct front *f, struct str subject)
+static const struct account *find_user(const struct admin_handlers *handlers, struct str subject)
 {
     struct str name = quota_name(subject, QUOTA_USER);
-    const struct account *user = state_user(f->state, name);
-    const struct account_source *files = f->more_accounts;
+    const struct account *user = state_user(handlers->f->state, name);
+    const struct account_source *files = handlers->more_accounts;
     return !user && files && files->find ? files->find(files->arg, name) : user;
 }
 
 /* Refuses a limit that would have no effect. */
-static int check_enforceable(const struct front *f, struct str subject, const uint64_t limits[QUOTA_LIMITS],
-                             struct err *err)
+static int check_enforceable(const struct admin_handlers *handlers, struct str subject,
+                             const uint64_t limits[QUOTA_LIMITS], struct err *err)
 {
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
-        if (limits[i] > 0 && !f->admission && str_starts(subject, QUOTA_USER))
+        if (limits[i] > 0 && !handlers->f->admission && str_starts(subject, QUOTA_USER))
             return err_set(err, ERR_INVALID, "a user's quota needs authenticationEnabled=true");
-    const struct account *user = find_user(f, subject);
+    const struct account *user = find_user(handlers, subject);
     if (user && user->super && limits[QUOTA_CONNECTIONS] > 0)
         return err_set(err, ERR_INVALID, "%s is a Super user, whose connections are never limited",
                        account_name(user));
@@ -48,11 +48,12 @@ static int read_limits(const struct remoting_cmd *cmd, uint64_t limits[QUOTA_LIM
 
 void handle_quota_update(struct request *req)
 {
+    const struct admin_handlers *handlers = req->user;
     struct str subject = remoting_str(req->cmd, "subject");
     uint64_t limits[QUOTA_LIMITS] = {0};
     struct err err;
     if (read_limits(req->cmd, limits, &err) != 0 || quota_check(subject, limits, &err) != 0 ||
-        check_enforceable(req->user, subject, limits, &err) != 0) {
+        check_enforceable(handlers, subject, limits, &err) != 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
         return;
     }
@@ -68,18 +69,19 @@ void handle_quota_update(struct request *req)
     gate_propose_command(req, CMD_QUOTA_PUT, &put.base);
 }
 
-static void write_quota(struct jw *w, const struct front *f, const struct quota *quota)
+static void write_quota(struct jw *w, const struct admin_handlers *handlers, const struct quota *quota)
 {
     struct str subject = str_of(quota->subject);
     jw_object(w);
-    jw_put_cstr(w, "broker", f->settings->broker_name);
+    jw_put_cstr(w, "broker", handlers->f->settings->broker_name);
     jw_put_str(w, "subject", subject);
     for (enum quota_limit i = 0; i < QUOTA_LIMITS; i++)
         jw_put_u64(w, model_quota_name(i), quota->limits[i]);
     jw_put_bool(w, "exists",
-                find_user(f, subject) || state_topic(f->state, quota_name(subject, QUOTA_TOPIC)));
-    jw_put_u64(w, "connected", slots_taken(f->slots, quota));
-    jw_put_u64(w, "refusedSends", throttle_totals(f->throttle, quota).refused_sends);
+                find_user(handlers, subject) ||
+                    state_topic(handlers->f->state, quota_name(subject, QUOTA_TOPIC)));
+    jw_put_u64(w, "connected", slots_taken(handlers->slots, quota));
+    jw_put_u64(w, "refusedSends", throttle_totals(handlers->throttle, quota).refused_sends);
     jw_end_object(w);
 }
 
@@ -92,16 +94,18 @@ static bool end_list(struct answer *a)
 
 static bool write_next(struct answer *a)
 {
+    const struct admin_handlers *handlers = a->user;
     const struct quota *quota = state_quota_after(a->f->state, str_of(a->last));
     if (!quota)
         return end_list(a);
-    write_quota(&a->w, a->f, quota);
+    write_quota(&a->w, handlers, quota);
     ENSURE(str_copy(str_of(quota->subject), a->last, sizeof a->last));
     return true;
 }
 
 void handle_quota_list(struct request *req)
 {
+    const struct admin_handlers *handlers = req->user;
     static const uint64_t no_limits[QUOTA_LIMITS];
     struct str subject = remoting_str(req->cmd, "subject");
     struct err err;
@@ -114,6 +118,6 @@ void handle_quota_list(struct request *req)
     jw_put_array(&a->w, "quotas");
     const struct quota *only = state_quota(a->f->state, subject);
     if (only)
-        write_quota(&a->w, a->f, only);
+        write_quota(&a->w, handlers, only);
     answer_start(a);
 }

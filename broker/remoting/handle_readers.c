@@ -47,6 +47,7 @@ static uint64_t count_unread(const struct state *s, const struct known_reader *r
 
 static void write_reader(struct reader_list *l, const struct known_reader *r)
 {
+    const struct admin_handlers *handlers = l->answer.user;
     const struct front *f = l->answer.f;
     const struct topic *t = r->id.topic_uid != 0 ? state_topic_by_uid(f->state, r->id.topic_uid) : NULL;
     struct str topic = t ? str_of(t->name) : r->id.light_queue;
@@ -65,7 +66,7 @@ static void write_reader(struct reader_list *l, const struct known_reader *r)
     jw_put_str(w, "liteTopic", t ? r->id.light_queue : STR(""));
     jw_put_str(w, "clientId", r->id.client);
     jw_put_u64(w, "unread", unread);
-    jw_put_u64(w, "expiryTime", reader_tracker_expiry_ms(f, r));
+    jw_put_u64(w, "expiryTime", reader_tracker_expiry_ms(handlers->reader_tracker, r));
     jw_end_object(w);
 }
 
@@ -110,7 +111,7 @@ static bool reads_topic(const struct state *s, struct reader_id id)
 
 void handle_reader_release(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!level_require(req, LEVEL_READERS, "releasing a reader"))
         return;
     struct str topic = remoting_str(req->cmd, "topic");

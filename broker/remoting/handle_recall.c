@@ -15,7 +15,7 @@
 static void on_recalled(struct pending *p, int err, const struct dl_entry *e, const struct state_result *r)
 {
     if (!gate_reply_if_failed(&p->reply, err, r)) {
-        const struct front *f = p->user;
+        const struct front *f = p->context;
         struct remoting_out out;
         Ledgermq__Command__MessageRecall *recall =
             ledgermq__command__message_recall__unpack(NULL, dl_entry_body_len(e), dl_entry_body(e));
@@ -40,7 +40,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 {
     struct recalling *r = arg;
     struct pending *p = r->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     (void)bytes;
     if (!gate_can_read(f->gate) || !gate_can_write(f->gate)) { /* not any more: the next leader does it */
         gate_again(p);
@@ -59,7 +59,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 
 static void propose_recall(struct request *req, const struct recall_handle *h)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     Ledgermq__Command__DueRef row = LEDGERMQ__COMMAND__DUE_REF__INIT;
     Ledgermq__Command__MessageRecall recall = LEDGERMQ__COMMAND__MESSAGE_RECALL__INIT;
     char id[RECALL_ID_MAX + 1];
@@ -80,7 +80,8 @@ static void propose_recall(struct request *req, const struct recall_handle *h)
 
 void handle_recall(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct send_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     struct str topic = remoting_str(req->cmd, "topic");
     struct recall_handle h;
     char text[RECALL_TEXT_MAX];
@@ -94,7 +95,7 @@ void handle_recall(struct request *req)
                    "recallHandle was issued by a RocketMQ broker: it cannot recall a message here");
     else if (rc != 0)
         reply_code(&req->reply, RC_ILLEGAL_OPERATION, "recallHandle is missing or damaged");
-    else if (str_eq(h.topic, topic) && static_forwards_recall(req, topic, h.broker))
+    else if (str_eq(h.topic, topic) && static_forwards_recall(handlers->statics, req, topic, h.broker))
         return;
     else if (!str_eq(h.topic, topic) || !str_is(h.broker, f->settings->broker_name))
         reply_code(&req->reply, RC_ILLEGAL_OPERATION, "recallHandle is of topic %.*s on broker %.*s",

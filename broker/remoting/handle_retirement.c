@@ -44,14 +44,14 @@ static struct cut *cut_whole_topic(const struct state *s, const struct topic *t)
 }
 
 /* All of a queue on which the group has no offset counts, unless routes hide that queue. */
-static uint64_t unread_by(const struct front *f, struct str group, const struct topic *t)
+static uint64_t unread_by(const struct admin_handlers *handlers, struct str group, const struct topic *t)
 {
-    struct cut *cut = cut_whole_topic(f->state, t);
+    struct cut *cut = cut_whole_topic(handlers->f->state, t);
     uint64_t count = 0, offset;
     for (uint32_t id = 0; id < t->queue_count; id++) {
-        bool has_offset = gather_offset(f->gather, group, str_of(t->name), id, &offset) == 0;
+        bool has_offset = gather_offset(handlers->gather, group, str_of(t->name), id, &offset) == 0;
         if (has_offset || id < topic_queues(t))
-            count += cut_count_unread(cut, f->state, group, id, has_offset ? offset : 0);
+            count += cut_count_unread(cut, handlers->f->state, group, id, has_offset ? offset : 0);
     }
     cuts_free(&cut);
     return count;
@@ -118,13 +118,14 @@ static bool write_topic(struct answer *a);
 
 static bool write_reader(struct answer *a)
 {
+    const struct admin_handlers *handlers = a->user;
     struct status *s = (struct status *)a;
     const struct progress *p = walk_next(&a->walk);
     if (p) {
         const struct group *g = state_group(a->f->state, p->group);
         s->is_ordered |= g && policy_is_ordered(g);
         jw_key_str(&a->w, p->group);
-        jw_i64(&a->w, (int64_t)unread_by(a->f, p->group, p->topic));
+        jw_i64(&a->w, (int64_t)unread_by(handlers, p->group, p->topic));
         return true;
     }
     jw_end_object(&a->w);
@@ -178,14 +179,16 @@ static bool write_topic(struct answer *a)
 
 void handle_retirement_status(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct admin_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     struct status *s = answer_new(req, sizeof *s, write_topic);
     struct jw *w = &s->answer.w;
     struct retirement r = retirement_read(f->state);
     /* Each leader grants the whole time: while there was none, clients could not learn the route. */
-    uint64_t since_ms = MAX((uint64_t)r.since_ms, f->leaders->offices[f->leaders->count - 1].serving_ms);
+    uint64_t since_ms =
+        MAX((uint64_t)r.since_ms, handlers->leaders->offices[handlers->leaders->count - 1].serving_ms);
     struct err obstacle = {0};
-    (void)!exchange_find_obstacle(f, STR(""), &obstacle);
+    (void)!exchange_find_obstacle(handlers->statics, STR(""), &obstacle);
     s->lists_all = remoting_bool_or(req->cmd, "all", false);
     jw_object(w);
     jw_put_cstr(w, "phase", retirement_phase_name(r.phase));
@@ -207,16 +210,17 @@ static void on_pushed(void *request)
 static void on_last_phase_changed(void *request, int err, const struct dl_entry *e,
                                   const struct state_result *r)
 {
-    const struct front *f = ((struct pending *)request)->user;
+    const struct pending *p = request;
+    const struct admin_handlers *handlers = p->user;
     if (err == 0 && r->code == 0)
-        cluster_push(f->cluster, on_pushed, request);
+        cluster_push(handlers->cluster, on_pushed, request);
     else
         front_on_topic_put(request, err, e, r);
 }
 
 void handle_retirement_change(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     enum retirement_phase from = retirement_phase_named(remoting_str(req->cmd, "from"));
     enum retirement_phase to = retirement_phase_named(remoting_str(req->cmd, "to"));
     enum retirement_phase now = retirement_read(f->state).phase;

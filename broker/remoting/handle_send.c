@@ -13,7 +13,7 @@
 
 bool send_decode(const struct request *req, struct send_request *in)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct remoting_cmd *cmd = req->cmd;
     struct send_header header;
     const char *bad = NULL;
@@ -86,7 +86,7 @@ static struct buf *ask_again(const struct pending *p)
 
 static void answer(struct pending *p, const struct send_result *r)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct send_response response = {.ids = r->ids,
                                      .recall_handle = r->recall_handle,
                                      .region = str_of(f->settings->region_id),
@@ -104,16 +104,17 @@ static void answer(struct pending *p, const struct send_result *r)
 
 void handle_send(struct request *req)
 {
+    const struct send_handlers *handlers = req->user;
     struct send_request in;
     if (!send_decode(req, &in))
         return;
     struct str type = in.queue_id < 0 ? remoting_str(req->cmd, FIELD_MESSAGE_TYPE) : STR("");
-    const struct front *f = req->user;
-    if (f->settings->dev && !first_use_prepare_send(req, in.topic, type, in.properties))
+    if (handlers->f->settings->dev && !first_use_prepare_send(req, in.topic, type, in.properties))
         return;
-    if ((type.len > 0 && !typed_send_prepare(req, type, &in)) || static_serves_send(req, &in))
+    if ((type.len > 0 && !typed_send_prepare(req, type, &in)) ||
+        static_serves_send(handlers->statics, req, &in))
         return;
     in.remake = ask_again;
     in.done = answer;
-    send_start(req, &in);
+    send_start(handlers->sending, req, &in);
 }

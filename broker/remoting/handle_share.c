@@ -64,7 +64,7 @@ struct listing {
 
 static void reply_all_members(const struct listing *l, struct clients *remote)
 {
-    const struct front *f = l->request->user;
+    const struct front *f = l->request->context;
     struct str group = str_of(l->group);
     const struct client_group *here = clients_group(f->clients, CLIENT_CONSUMER, group);
     const struct client_group *there = clients_group(remote, CLIENT_CONSUMER, group);
@@ -96,12 +96,13 @@ static void on_remote_members(void *ctx, struct clients *remote)
     free(l);
 }
 
-static void ask_other_replicas(const struct request *req, struct str group)
+static void ask_other_replicas(const struct client_handlers *handlers, const struct request *req,
+                               struct str group)
 {
     struct listing *l = mem_new(1, sizeof *l);
     ENSURE(str_copy(group, l->group, sizeof l->group));
     l->request = gate_keep(req);
-    remote_members_find(req->user, group, on_remote_members, l);
+    remote_members_find(handlers->remote_members, group, on_remote_members, l);
 }
 
 /* ---- the question ---- */
@@ -114,7 +115,7 @@ static int compare_seats(const void *a, const void *b)
 /* False: a member is not sticky, too much is claimed, or the asker is not among those who want the topic. */
 static bool find_seats(const struct request *req, const struct client_group *g, struct sharing_question *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, "topic");
     const struct client *asker = clients_member(g, remoting_str(req->cmd, "clientID"));
     uint32_t cap = 0, claimed = 0;
@@ -208,7 +209,7 @@ static void outdate_claim(const struct request *req, const struct client_group *
 /* Writes nothing when the member is to take its average. */
 static int share_out(const struct request *req, const struct client_group *g, struct jw *w, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct json_doc *doc;
     if (!remoting_has(req->cmd, "round") || json_parse(req->cmd->body, QUESTION_NODES_MAX, &doc, err) != 0)
         return 0;
@@ -235,12 +236,13 @@ static int share_out(const struct request *req, const struct client_group *g, st
 
 void handle_consumer_list(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct client_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     struct str name = remoting_str(req->cmd, "consumerGroup");
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, name);
-    if (group_name_ok(name) && !remoting_has(req->cmd, "round") && remote_members_are_likely(f, name) &&
-        !gate_is_full(f->gate, 0)) {
-        ask_other_replicas(req, name);
+    if (group_name_ok(name) && !remoting_has(req->cmd, "round") &&
+        remote_members_are_likely(handlers->remote_members, name) && !gate_is_full(f->gate, 0)) {
+        ask_other_replicas(handlers, req, name);
         return;
     }
     if (!g) {

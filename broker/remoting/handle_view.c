@@ -10,7 +10,7 @@
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     struct pending *p = arg;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (!gate_can_read(f->gate)) { /* not any more: the next leader knows */
         gate_again(p);
         return;
@@ -28,7 +28,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 
 void handle_view_message(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t position;
     if (remoting_i64(req->cmd, "offset", &position) != 0 || position < 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "offset is missing or no number");

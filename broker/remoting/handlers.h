@@ -1,11 +1,90 @@
 /*
- * handlers.h - the BROKER handlers of requests.def, and their table. req->user is the struct front. The file of each
- * handler names the RocketMQ class whose behaviour it follows.
+ * handlers.h - the BROKER handlers of requests.def, and their table. req->user is the module that the row names, and
+ * req->context the struct front. The file of each handler names the RocketMQ class whose behaviour it follows.
  */
 #ifndef BROKER_FRONT_HANDLERS_H
 #define BROKER_FRONT_HANDLERS_H
 
 #include "common/rpc/dispatch.h"
+
+/* Serves producers, and messages that consumers send back. */
+struct send_handlers {
+    const struct front *f;
+    struct questions *questions;
+    const struct delay_levels *delays;
+    struct pushes *pushes;
+    struct statics *statics;
+    const struct sending *sending;
+};
+
+/* Serves pulls, pops, offsets and queue locks. */
+struct consume_handlers {
+    const struct front *f;
+    struct lock_splits *lock_splits;
+    struct finished *finished;
+    struct rewind *rewind;
+    struct gather *gather;
+    struct guard *guard;
+    struct retention *retention;
+    struct pulls *pulls;
+    const struct remote_members *remote_members;
+    const struct group_progress *group_progress;
+    struct pops *pops;
+    const struct pulling *pulling;
+    struct lite *lite;
+    struct statics *statics;
+};
+
+/* Serves heartbeats, rebalancing and questions to clients. */
+struct client_handlers {
+    const struct front *f;
+    struct pushes *pushes;
+    struct route_lookup *route_lookup;
+    struct hasten *hasten;
+    struct member_copies *member_copies;
+    struct watchers *watchers;
+    struct filters *filters;
+    const struct remote_members *remote_members;
+    struct pops *pops;
+    struct reader_tracker *reader_tracker;
+};
+
+/* Serves the operators' changes. */
+struct admin_handlers {
+    const struct front *f;
+    struct drainer *drainer;
+    struct gather *gather;
+    struct conf *conf;
+    struct cluster *cluster;
+    struct retention *retention;
+    const struct account_source *more_accounts;
+    struct slots *slots;
+    struct throttle *throttle;
+    struct leaders *leaders;
+    struct reader_tracker *reader_tracker;
+    struct statics *statics;
+    const struct resetting *resetting;
+    struct lite *lite;
+};
+
+/* Serves the operators' reports, and the drain and election of replicas. */
+struct report_handlers {
+    const struct front *f;
+    struct audit *audit;
+    struct cluster *cluster;
+    struct disk_space_watch *disk_space;
+    struct front_rates *rates;
+    struct address_clients *address_clients;
+    struct retention *retention;
+    struct conf *conf;
+    struct flows *flows;
+    struct recent *recent;
+    struct replica_drain *replica_drain;
+    struct gather *gather;
+    struct lite *lite;
+    const struct raft_status *raft_status;
+    const struct group_progress *group_progress;
+};
 
 extern const struct dispatch_row handler_rows[];
 extern const uint32_t handler_row_count;
@@ -81,6 +160,9 @@ void handle_watch_leader(struct request *req);        /* WATCH_LEADER */
 /* handle_assignment.c */
 void handle_assignment(struct request *req); /* 400 */
 /* handle_lock.c */
+struct lock_splits {
+    struct lock_split *first; /* of the large requests that are under way */
+};
 void handle_lock(struct request *req);   /* 41 */
 void handle_unlock(struct request *req); /* 42 */
 /* handle_consumer.c */
@@ -161,8 +243,6 @@ void handle_retirement_change(struct request *req);
 void handle_deletion_preview(struct request *req);
 /* handle_parked.c */
 void handle_parked_list(struct request *req);
-/* handle_backup.c */
-void handle_backup(struct request *req); /* BACKUP, BACKUP_EXPORT */
 /* handle_life.c */
 void handle_message_facts(struct request *req);
 void handle_message_recent(struct request *req);

@@ -2,6 +2,7 @@
 #include "broker/remoting/peer_subscriptions.h"
 
 #include "broker/clients/clients.h"
+#include "broker/remoting/handlers.h"
 #include "broker/request/gate.h"
 #include "common/protocol/codes.h"
 
@@ -35,7 +36,7 @@ void peer_subscriptions_send(const struct front *f, const struct pop_subscriptio
 
 void peer_subscriptions_receive(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct client_handlers *handlers = req->user;
     struct pop_subscription s = {.group = remoting_str(req->cmd, "consumerGroup"),
                                  .topic = remoting_str(req->cmd, "topic"),
                                  .client_id = remoting_str(req->cmd, "clientId"),
@@ -47,8 +48,8 @@ void peer_subscriptions_receive(struct request *req)
         return;
     }
     /* The copy may be older than what the member has told this replica itself. */
-    const struct client_group *here = clients_group(f->clients, CLIENT_CONSUMER, s.group);
+    const struct client_group *here = clients_group(handlers->f->clients, CLIENT_CONSUMER, s.group);
     s.is_repeated = here && clients_member(here, s.client_id);
-    pop_note_subscription(f, &s);
+    pop_note_subscription(handlers->pops, &s);
     reply_ok(&req->reply);
 }

@@ -78,7 +78,7 @@ static bool can_do_without(struct aid *aid, dl_peer_t peer, bool has_stopped)
     const struct front *f = aid->front;
     uint64_t now_ms = loop_now_ms(f->loop), after_ms = now_ms - (uint64_t)f->settings->election_min_ms;
     struct dl_peer_view v;
-    if (!dl_node_can_read(f->node) || damage_now(f->damage) || !dl_node_peer_view(f->node, peer, &v))
+    if (!dl_node_can_read(f->node) || damage_now(aid->damage) || !dl_node_peer_view(f->node, peer, &v))
         return false;
     if (has_stopped)
         return has_majority(f, peer, v.last_ack_ms > after_ms ? v.last_ack_ms : after_ms, 0);

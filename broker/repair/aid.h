@@ -12,6 +12,7 @@
 
 struct aid {
     const struct front *front; /* the rest is private, and zero at first */
+    struct damage *damage;
     uint32_t reads;
     dl_peer_t stopping;         /* the replica that was last allowed to stop */
     uint64_t stopping_until_ms; /* no other one is allowed to before this time */

@@ -25,6 +25,7 @@ struct suspect {
 
 struct mender {
     const struct front *f;
+    struct damage *damage;
     struct suspect suspects[SUSPECTS_MAX]; /* the first is being worked on, or `next` is set for it */
     uint32_t count;
     uint32_t asked; /* so many of the members have had their turn for the damage at hand */
@@ -59,7 +60,7 @@ static void finish(struct mender *m, bool whole)
     for (uint32_t i = 0; i < m->count; i++)
         more = more || (m->suspects[i].damaged && m->suspects[i].kind == first.kind);
     if (first.damaged && !more)
-        damage_repaired(m->f->damage, first.kind,
+        damage_repaired(m->damage, first.kind,
                         whole ? "mended with another replica's copy" : "no longer kept");
     if (m->count > 0)
         timer_start(&m->next, 0);
@@ -85,7 +86,7 @@ static void note_damage(struct mender *m, struct suspect *s)
     struct err what = s->walk.err;
     if (s->kind == DAMAGE_QUEUE_INDEX)
         state_block_text(m->f->state, s->block, what.text, sizeof what.text);
-    damage_found(m->f->damage, s->kind, what.text);
+    damage_found(m->damage, s->kind, what.text);
     s->damaged = true;
 }
 
@@ -191,10 +192,11 @@ bool mender_has_room(const struct mender *m)
     return m->count < SUSPECTS_MAX;
 }
 
-struct mender *mender_new(const struct front *front)
+struct mender *mender_new(const struct front *front, struct damage *damage)
 {
     struct mender *m = mem_new(1, sizeof *m);
     m->f = front;
+    m->damage = damage;
     timer_init(&m->next, front->loop, check, m);
     return m;
 }

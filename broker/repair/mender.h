@@ -13,8 +13,9 @@
 #include "broker/state/state.h"
 
 struct mender;
+struct damage;
 
-struct mender *mender_new(const struct front *front);
+struct mender *mender_new(const struct front *front, struct damage *damage);
 /* Stop it before store, state or transport are closed. Free it only after the workers' last callbacks have run. */
 void mender_stop(struct mender *m);
 void mender_free(struct mender *m);

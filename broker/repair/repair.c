@@ -3,6 +3,7 @@
 
 #include "broker/config/settings.h"
 #include "common/base/log.h"
+#include "common/base/mem.h"
 #include "dledger/node.h"
 #include "dledger/snapshot/files.h"
 
@@ -18,7 +19,7 @@ static void on_state_suspect(void *arg, const struct block_name *block)
     if (block)
         mender_suspect_block(r->mender, *block);
     else
-        damage_found(r->parts.front->damage, DAMAGE_LMDB, "state/data.mdb: is damaged");
+        damage_found(r->parts.damage, DAMAGE_LMDB, "state/data.mdb: is damaged");
 }
 
 /* Exponential back-off: when all replicas are damaged, leadership must not go round and round. */
@@ -28,7 +29,7 @@ static void hand_over(struct repair *r, const struct dl_node_status *status)
     uint64_t now_ms = loop_now_ms(f->loop);
     if (r->hand_over_ms == 0) {
         r->hand_over_wait_ms = HAND_OVER_MS;
-        r->hand_over_ms = now_ms + (f->damage->now[DAMAGE_LMDB][0] ? 0 : HAND_OVER_MS);
+        r->hand_over_ms = now_ms + (r->parts.damage->now[DAMAGE_LMDB][0] ? 0 : HAND_OVER_MS);
     }
     /* A leader that is stuck at a damaged entry never gets as far as serving, and must hand over too. */
     if (!(status->serving || r->stuck_ms != 0) || now_ms < r->hand_over_ms ||
@@ -44,7 +45,7 @@ static void hand_over(struct repair *r, const struct dl_node_status *status)
 
 static void restart(struct repair *r, enum damage_plan plan)
 {
-    r->parts.front->damage->plan = plan;
+    r->parts.damage->plan = plan;
     r->parts.restart(r->parts.arg);
 }
 
@@ -72,7 +73,7 @@ static void ask_permission(struct repair *r, dl_peer_t leader, enum damage_plan 
 static void renew_state(struct repair *r, const struct dl_core_view *core)
 {
     const struct front *f = r->parts.front;
-    const struct damage *d = f->damage;
+    const struct damage *d = r->parts.damage;
     bool alone = f->members->count == 1;
     if (!d->now[DAMAGE_LMDB][0] && !(alone && d->now[DAMAGE_QUEUE_INDEX][0]))
         return;
@@ -99,7 +100,7 @@ void repair_note_new_state(struct damage *d, const char *cause)
 static bool is_stuck(struct repair *r, const struct dl_node_status *status)
 {
     const struct front *f = r->parts.front;
-    bool waits = f->damage->now[DAMAGE_SEGMENT][0] && status->applied < status->core.commit &&
+    bool waits = r->parts.damage->now[DAMAGE_SEGMENT][0] && status->applied < status->core.commit &&
                  status->applied == r->applied;
     r->applied = status->applied;
     if (!waits || r->stuck_ms == 0)
@@ -146,7 +147,7 @@ static void removal_done(struct job *job)
 
 static void end_refill(struct repair *r)
 {
-    struct damage *d = r->parts.front->damage;
+    struct damage *d = r->parts.damage;
     d->plan = PLAN_NONE;
     for (enum damage_kind kind = 0; kind < DAMAGE_KINDS; kind++)
         damage_repaired(d, kind, "refilled from the other replicas");
@@ -158,7 +159,7 @@ static void end_refill(struct repair *r)
 static void on_look(void *arg)
 {
     struct repair *r = arg;
-    const struct damage *d = r->parts.front->damage;
+    const struct damage *d = r->parts.damage;
     struct dl_node_status status;
     dl_node_status(r->parts.front->node, &status);
     timer_start(&r->look, damage_now(d) ? BUSY_LOOK_MS : LOOK_MS);
@@ -176,23 +177,26 @@ static void on_look(void *arg)
     }
 }
 
-void repair_open(struct repair *r, const struct repair_parts *parts)
+struct repair *repair_new(const struct repair_parts *parts)
 {
+    struct repair *r = mem_new(1, sizeof *r);
     const struct front *f = parts->front;
-    f->damage->plan = repair_awaits_refill(f->settings) ? PLAN_REFILL : PLAN_NONE;
-    if (f->damage->plan == PLAN_NONE) /* files may have been replaced; what is still damaged is found again */
-        memset(f->damage->now, 0, sizeof f->damage->now);
-    *r = (struct repair){.parts = *parts, .aid.front = f, .mender = mender_new(f)};
-    r->scrubber = scrubber_new(f, parts->checkpoint, parts->worker, r->mender);
+    parts->damage->plan = repair_awaits_refill(f->settings) ? PLAN_REFILL : PLAN_NONE;
+    if (parts->damage->plan ==
+        PLAN_NONE) /* files may have been replaced; what is still damaged is found again */
+        memset(parts->damage->now, 0, sizeof parts->damage->now);
+    *r = (struct repair){.parts = *parts,
+                         .aid = (struct aid){.front = f, .damage = parts->damage},
+                         .mender = mender_new(f, parts->damage)};
+    r->scrubber = scrubber_new(f, parts->damage, parts->checkpoint, parts->worker, r->mender);
     state_on_suspect(f->state, on_state_suspect, r);
     timer_init(&r->look, f->loop, on_look, r);
     timer_start(&r->look, BUSY_LOOK_MS);
+    return r;
 }
 
 void repair_stop(struct repair *r)
 {
-    if (!r->mender)
-        return;
     r->stopped = true;
     state_on_suspect(r->parts.front->state, NULL, NULL);
     timer_release(&r->look);
@@ -200,8 +204,9 @@ void repair_stop(struct repair *r)
     mender_stop(r->mender);
 }
 
-void repair_release(struct repair *r)
+void repair_free(struct repair *r)
 {
     scrubber_free(r->scrubber);
     mender_free(r->mender);
+    free(r);
 }

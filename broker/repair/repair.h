@@ -14,6 +14,7 @@
 
 struct repair_parts {
     const struct front *front;
+    struct damage *damage;
     struct checkpoint *checkpoint;
     struct worker *worker; /* for long jobs */
     void (*restart)(void *arg);
@@ -34,11 +35,10 @@ struct repair {
     enum damage_plan wanted; /* when the leader lets us stop */
 };
 
-void repair_open(struct repair *r, const struct repair_parts *parts);
-/* Stop it before store, state or transport are closed. Release it only after the workers' last callbacks have run. Both
- * accept an `r` that was never opened and is all zero. */
+struct repair *repair_new(const struct repair_parts *parts);
+/* Stop it before store, state or transport are closed. Free it only after the workers' last callbacks have run. */
 void repair_stop(struct repair *r);
-void repair_release(struct repair *r);
+void repair_free(struct repair *r);
 
 /* At start, with the store open: fails, so that rescue.h takes over, when the broker before has given up its log. */
 int repair_check_log(struct damage *d, struct err *err) MUSTCHECK;

@@ -20,6 +20,7 @@ struct scrubber {
     int rc;
     struct err err;
     const struct front *f;
+    struct damage *damage;
     struct checkpoint *checkpoint;
     struct worker *worker;
     struct mender *mender;
@@ -40,7 +41,7 @@ static void go_on(struct scrubber *s, enum phase phase, uint64_t bytes)
     if (s->stopped)
         return;
     s->phase = phase;
-    s->f->damage->scrubbed_bytes += bytes;
+    s->damage->scrubbed_bytes += bytes;
     s->owed_us += (bytes > STEP_BYTES_MIN ? bytes : STEP_BYTES_MIN) * 1000000 /
                   (uint64_t)s->f->settings->scrub_bytes_per_s;
     timer_start(&s->next, (uint32_t)(s->owed_us / 1000));
@@ -78,7 +79,7 @@ static void lmdb_done(struct job *job)
 {
     struct scrubber *s = (struct scrubber *)job;
     if (s->rc == ERR_DAMAGED)
-        damage_found(s->f->damage, DAMAGE_LMDB, s->err.text);
+        damage_found(s->damage, DAMAGE_LMDB, s->err.text);
     go_on(s, LOG, s->lmdb.bytes);
 }
 
@@ -132,7 +133,7 @@ static void step_blocks(struct scrubber *s)
 {
     int rc = state_next_block(s->f->state, &s->blocks, &s->block);
     if (rc == ERR_NOT_FOUND) {
-        s->f->damage->scrub_passes++;
+        s->damage->scrub_passes++;
         s->phase = HARD_STATE;
         timer_start(&s->next, (uint32_t)s->f->settings->scrub_pause_ms);
     } else if (rc != 0 || state_scrub_block(s->f->state, s->block, (struct str){0}, on_block, s) != 0) {
@@ -151,11 +152,12 @@ static void on_time(void *arg)
         timer_start(&s->next, MENDER_FULL_MS);
 }
 
-struct scrubber *scrubber_new(const struct front *front, struct checkpoint *checkpoint, struct worker *worker,
-                              struct mender *mender)
+struct scrubber *scrubber_new(const struct front *front, struct damage *damage, struct checkpoint *checkpoint,
+                              struct worker *worker, struct mender *mender)
 {
     struct scrubber *s = mem_new(1, sizeof *s);
     s->f = front;
+    s->damage = damage;
     s->checkpoint = checkpoint;
     s->worker = worker;
     s->mender = mender;

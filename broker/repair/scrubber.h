@@ -12,10 +12,11 @@
 #include "broker/state/checkpoint/checkpoint.h"
 
 struct scrubber;
+struct damage;
 
 /* `worker` reads LMDB's file, which may take long. */
-struct scrubber *scrubber_new(const struct front *front, struct checkpoint *checkpoint, struct worker *worker,
-                              struct mender *mender);
+struct scrubber *scrubber_new(const struct front *front, struct damage *damage, struct checkpoint *checkpoint,
+                              struct worker *worker, struct mender *mender);
 /* Stop it before store, state or transport are closed. Free it only after the workers' last callbacks have run. */
 void scrubber_stop(struct scrubber *s);
 void scrubber_free(struct scrubber *s);

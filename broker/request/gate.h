@@ -141,7 +141,7 @@ uint64_t gate_unanswered(const struct gate *g);
 void gate_end_pulls(struct gate *g);
 struct gate_counters *gate_counters(struct gate *g);
 
-/* ---- for front.c ---- */
+/* ---- for modules.def ---- */
 
 /* The dispatch hook: every request comes through here. */
 void gate_run(struct gate *g, struct request *req, const struct dispatch_row *row);

@@ -20,6 +20,7 @@ struct pending *pending_new(struct pool *pool, struct gate *gate, const struct r
     p->identity.admitted = req->identity.admitted;
     p->handle = req->handle;
     p->gate = gate;
+    p->context = req->context;
     p->user = req->user;
     p->reply = req->reply;
     p->client = req->client;

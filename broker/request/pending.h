@@ -56,7 +56,7 @@ struct pending {
     struct turn turn;          /* writes */
     TAILQ_ENTRY(pending) link; /* WAITING; RELAYED, if the leader may hold it; PROPOSED, if EARLY_WANTED */
     struct gate *gate;
-    void *user;                  /* for its handler, as in struct request */
+    void *context, *user;        /* for its handler, as in struct request */
     struct reply_to reply;       /* for its handler: how to answer */
     struct client_handle handle; /* These three are as in struct request. */
     struct request_identity identity;

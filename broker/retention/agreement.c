@@ -65,7 +65,7 @@ static int64_t own_value(const struct front *f, enum keep_setting setting)
 
 void agreement_answer(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, STR(""));
     for (enum keep_setting i = 0; i < KEEP_SETTINGS; i++)

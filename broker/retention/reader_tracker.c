@@ -85,10 +85,10 @@ bool reader_tracker_is_redundant(const struct state *s, const struct known_reade
            state_has_offsets(s, r->id.group, state_topic_by_uid(s, r->id.topic_uid));
 }
 
-static uint64_t reader_time_ms(const struct front *f)
+static uint64_t reader_time_ms(const struct reader_tracker *reader_tracker)
 {
-    return state_level(f->state) >= LEVEL_RETENTION ? age_clock_read(f->reader_tracker->clock)
-                                                    : clock_wall_ms();
+    return state_level(reader_tracker->f->state) >= LEVEL_RETENTION ? age_clock_read(reader_tracker->clock)
+                                                                    : clock_wall_ms();
 }
 
 static uint64_t renewal_ms(const struct front *f)
@@ -97,15 +97,16 @@ static uint64_t renewal_ms(const struct front *f)
 }
 
 /* The reader may have been seen until a renewal was due, so it never expires early. */
-static uint64_t expires_at_ms(const struct front *f, const struct known_reader *r)
+static uint64_t expires_at_ms(struct reader_tracker *reader_tracker, const struct known_reader *r)
 {
-    uint64_t expiry_ms = agreement_value(f->reader_tracker->agreement, KEEP_READER_MS);
+    uint64_t expiry_ms = agreement_value(reader_tracker->agreement, KEEP_READER_MS);
     return r->seen_ms + expiry_ms / RENEWALS + expiry_ms;
 }
 
-uint64_t reader_tracker_expiry_ms(const struct front *f, const struct known_reader *r)
+uint64_t reader_tracker_expiry_ms(struct reader_tracker *reader_tracker, const struct known_reader *r)
 {
-    uint64_t sum_ms = clock_wall_ms() + expires_at_ms(f, r), now_ms = reader_time_ms(f);
+    uint64_t sum_ms = clock_wall_ms() + expires_at_ms(reader_tracker, r),
+             now_ms = reader_time_ms(reader_tracker);
     return sum_ms - MIN(sum_ms, now_ms);
 }
 
@@ -161,10 +162,10 @@ static void flush_soon(struct reader_tracker *t)
     t->is_urgent = true;
 }
 
-static bool is_due(const struct front *f, const struct known_reader *r)
+static bool is_due(struct reader_tracker *reader_tracker, const struct known_reader *r)
 {
-    uint64_t now_ms = reader_time_ms(f);
-    return !r || MAX(now_ms, r->seen_ms) - MIN(now_ms, r->seen_ms) >= renewal_ms(f);
+    uint64_t now_ms = reader_time_ms(reader_tracker);
+    return !r || MAX(now_ms, r->seen_ms) - MIN(now_ms, r->seen_ms) >= renewal_ms(reader_tracker->f);
 }
 
 static bool may_record(const struct front *f, const struct reader_id *id)
@@ -183,7 +184,7 @@ static void note_seen(struct reader_tracker *t, const struct reader_id *id)
 {
     const struct front *f = t->f;
     const struct known_reader *r = state_reader(f->state, id);
-    if (!is_due(f, r) || !may_record(f, id))
+    if (!is_due(t, r) || !may_record(f, id))
         return;
     struct note *n = r || has_room(f, id) ? get_note(t, id) : NULL;
     if (!n) {
@@ -197,23 +198,25 @@ static void note_seen(struct reader_tracker *t, const struct reader_id *id)
         flush_soon(t);
 }
 
-void reader_tracker_on_topic(const struct front *f, struct str group, const struct topic *topic,
-                             struct str member)
+void reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str group,
+                             const struct topic *topic, struct str member)
 {
+    const struct front *f = reader_tracker->f;
     if (!topic || !is_recording(f) || (member.len == 0 && state_has_offsets(f->state, group, topic)))
         return;
     struct reader_id id = {topic->uid, STR(READER_ALL_LITE_TOPICS), group, member};
-    if (!is_due(f, state_reader(f->state, &id))) /* This spares lite pops the parsing below. */
+    if (!is_due(reader_tracker, state_reader(f->state, &id))) /* This spares lite pops the parsing below. */
         return;
     if (member.len > 0 || !reader_tracker_is_lite_group(f->state, group, topic))
         id.light_queue = STR("");
-    note_seen(f->reader_tracker, &id);
+    note_seen(reader_tracker, &id);
 }
 
-void reader_tracker_on_light(const struct front *f, struct str group, uint32_t topic_uid, struct str name)
+void reader_tracker_on_light(struct reader_tracker *reader_tracker, struct str group, uint32_t topic_uid,
+                             struct str name)
 {
-    if (is_recording(f))
-        note_seen(f->reader_tracker, &(struct reader_id){topic_uid, name, group, STR("")});
+    if (is_recording(reader_tracker->f))
+        note_seen(reader_tracker, &(struct reader_id){topic_uid, name, group, STR("")});
 }
 
 /* ---- the places of broadcasting members ---- */
@@ -250,10 +253,11 @@ static void note_place(struct reader_tracker *t, struct note *n, const struct kn
 }
 
 /* Places are kept also for a consumer that has no row: its heartbeat may be on its way from a follower. */
-bool reader_tracker_on_pull(const struct front *f, const struct pending *pull, struct str group,
-                            const struct topic *topic, uint32_t queue_id, int64_t offset)
+bool reader_tracker_on_pull(struct reader_tracker *reader_tracker, const struct pending *pull,
+                            struct str group, const struct topic *topic, uint32_t queue_id, int64_t offset)
 {
-    struct reader_tracker *t = f->reader_tracker;
+    const struct front *f = reader_tracker->f;
+    struct reader_tracker *t = reader_tracker;
     uint64_t min, max;
     if (!is_recording(f) || !reader_tracker_counts_group(group) || offset < 0 ||
         state_queue_bounds(f->state, str_of(topic->name), queue_id, &min, &max) != 0)
@@ -280,9 +284,10 @@ bool reader_tracker_on_pull(const struct front *f, const struct pending *pull, s
     return true;
 }
 
-bool reader_tracker_awaits_heartbeat(const struct front *f, const struct pending *pull, struct str group,
-                                     const struct topic *topic, uint32_t queue_id)
+bool reader_tracker_awaits_heartbeat(struct reader_tracker *reader_tracker, const struct pending *pull,
+                                     struct str group, const struct topic *topic, uint32_t queue_id)
 {
+    const struct front *f = reader_tracker->f;
     struct reader_id id = {topic->uid, STR(""), group, STR("")};
     const struct known_reader *row = pull->on_follower ? NULL : state_reader(f->state, &id);
     if (!row || !row->members || pull->client_id ||
@@ -294,8 +299,8 @@ bool reader_tracker_awaits_heartbeat(const struct front *f, const struct pending
     char address[CLIENT_ID_MAX + 1];
     clients_name(f->clients, pull, address);
     id.client = str_of(address);
-    struct note *n = member ? get_note(f->reader_tracker, &id) : NULL;
-    struct reader_place *p = n ? get_place(f->reader_tracker, n, queue_id) : NULL;
+    struct note *n = member ? get_note(reader_tracker, &id) : NULL;
+    struct reader_place *p = n ? get_place(reader_tracker, n, queue_id) : NULL;
     if (!p || p->redirects > 0)
         return false;
     p->redirects++;
@@ -316,7 +321,7 @@ static void fill_batch(const struct reader_tracker *t, struct batch *b)
 {
     ledgermq__command__readers_change__init(&b->command);
     b->command.changes = b->list;
-    b->command.seen_ms = reader_time_ms(t->f);
+    b->command.seen_ms = reader_time_ms(t);
     uint32_t mark_count = 0;
     for (struct note *n = TAILQ_FIRST(&t->queue);
          n && b->command.n_changes < ENTRY_NOTES_MAX && mark_count + n->place_count <= ENTRY_MARKS_MAX;
@@ -404,13 +409,13 @@ static void flush(void *arg)
         flush_soon(t);
 }
 
-void reader_tracker_before_delete(const struct front *f)
+void reader_tracker_before_delete(struct reader_tracker *reader_tracker)
 {
-    while (!TAILQ_EMPTY(&f->reader_tracker->queue) && gate_can_write(f->gate))
-        send_batch(f->reader_tracker, f->self);
+    while (!TAILQ_EMPTY(&reader_tracker->queue) && gate_can_write(reader_tracker->f->gate))
+        send_batch(reader_tracker, reader_tracker->f->self);
 }
 
-static void propose_one(const struct front *f, const uint8_t *key, enum reader_action action,
+static void propose_one(struct reader_tracker *reader_tracker, const uint8_t *key, enum reader_action action,
                         proposed_fn done, void *arg)
 {
     struct reader_id id = reader_id_of_key(key); /* Its names end with a NUL. */
@@ -419,13 +424,14 @@ static void propose_one(const struct front *f, const uint8_t *key, enum reader_a
     Ledgermq__Command__ReadersChange command = LEDGERMQ__COMMAND__READERS_CHANGE__INIT;
     command.changes = &list;
     command.n_changes = 1;
-    command.seen_ms = reader_time_ms(f);
-    propose_command(f->proposals, CMD_READERS_CHANGE, &command.base, done, arg);
+    command.seen_ms = reader_time_ms(reader_tracker);
+    propose_command(reader_tracker->f->proposals, CMD_READERS_CHANGE, &command.base, done, arg);
 }
 
-bool reader_tracker_introduce(const struct front *f, const struct reader_id *member, proposed_fn done,
-                              void *arg)
+bool reader_tracker_introduce(struct reader_tracker *reader_tracker, const struct reader_id *member,
+                              proposed_fn done, void *arg)
 {
+    const struct front *f = reader_tracker->f;
     uint8_t key[READER_KEY_MAX];
     if (!is_recording(f) || state_level(f->state) < LEVEL_CATALOGUE || member->client.len == 0 ||
         !group_name_ok(member->group) || reader_key(member, key) == 0 || !may_record(f, member))
@@ -434,7 +440,7 @@ bool reader_tracker_introduce(const struct front *f, const struct reader_id *mem
     if (row ? row->first_queues == 0 : !has_room(f, member))
         return false;
     front_want_group(f, member->group, false);
-    propose_one(f, key, READER_INTRODUCED, done, arg);
+    propose_one(reader_tracker, key, READER_INTRODUCED, done, arg);
     return true;
 }
 
@@ -448,10 +454,10 @@ static void on_first_pull_recorded(void *arg, int err, const struct dl_entry *e,
     gate_again(pull);
 }
 
-bool reader_tracker_holds_pull(const struct request *req, struct str group, uint32_t topic_uid,
-                               struct str light_queue)
+bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const struct request *req,
+                               struct str group, uint32_t topic_uid, struct str light_queue)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct pending *pull = req->kept;
     struct reader_id id = {topic_uid, light_queue, group, STR("")};
     if (!is_recording(f) || pull->reader_proposed ||
@@ -466,13 +472,14 @@ bool reader_tracker_holds_pull(const struct request *req, struct str group, uint
         gate_again(gate_keep(req));
         return true;
     }
-    propose_one(f, key, READER_SEEN, on_first_pull_recorded, gate_keep(req));
+    propose_one(reader_tracker, key, READER_SEEN, on_first_pull_recorded, gate_keep(req));
     return true;
 }
 
 void reader_tracker_receive(struct request *req)
 {
-    const struct front *f = req->user;
+    struct reader_tracker *reader_tracker = req->user;
+    const struct front *f = reader_tracker->f;
     struct str body = req->cmd->body;
     Ledgermq__Command__ReadersChange *command =
         ledgermq__command__readers_change__unpack(NULL, body.len, (const uint8_t *)body.p);
@@ -485,8 +492,8 @@ void reader_tracker_receive(struct request *req)
         if (c->action != READER_SEEN)
             continue;
         front_want_group(f, str_of(c->group), false); /* Its heartbeats may reach only that follower. */
-        note_seen(f->reader_tracker, &(struct reader_id){c->topic_uid, str_of(c->light_queue),
-                                                         str_of(c->group), str_of(c->client)});
+        note_seen(reader_tracker, &(struct reader_id){c->topic_uid, str_of(c->light_queue), str_of(c->group),
+                                                      str_of(c->client)});
     }
     ledgermq__command__readers_change__free_unpacked(command, NULL);
     reply_ok(&req->reply);
@@ -520,13 +527,13 @@ static bool can_judge_ages(const struct reader_tracker *t, uint64_t now_ms)
 static void sweep_row(struct reader_tracker *t, const struct known_reader *r)
 {
     const struct front *f = t->f;
-    uint64_t now_ms = reader_time_ms(f);
+    uint64_t now_ms = reader_time_ms(t);
     /* A time in the future comes from a clock that was wrong, and would postpone the expiry. */
     if (r->seen_ms > now_ms || is_subscribed(f->state, &r->id)) {
         note_seen(t, &r->id);
         return;
     }
-    bool has_expired = !r->members && now_ms >= expires_at_ms(f, r) && can_judge_ages(t, now_ms) &&
+    bool has_expired = !r->members && now_ms >= expires_at_ms(t, r) && can_judge_ages(t, now_ms) &&
                        loop_now_ms(f->loop) >= t->expire_from_ms;
     struct note *n = has_expired || reader_tracker_is_redundant(f->state, r) ? get_note(t, &r->id) : NULL;
     if (!n || n->is_queued)

@@ -33,33 +33,34 @@ bool reader_tracker_is_lite_group(const struct state *s, struct str group, const
 
 /* A heartbeat or a pop shows that the group reads the topic, which may be NULL. `member` is the client id of a
  * broadcasting consumer, and empty for others. */
-void reader_tracker_on_topic(const struct front *f, struct str group, const struct topic *topic,
-                             struct str member);
+void reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str group,
+                             const struct topic *topic, struct str member);
 /* A consumer that does not share its queues with its group pulls at this offset. Returns false if it is a
  * broadcasting member that would skip the first messages of a queue which the topic got after the member was known:
  * the leader must send it to the queue's beginning. */
-bool reader_tracker_on_pull(const struct front *f, const struct pending *pull, struct str group,
-                            const struct topic *topic, uint32_t queue_id, int64_t offset);
+bool reader_tracker_on_pull(struct reader_tracker *reader_tracker, const struct pending *pull,
+                            struct str group, const struct topic *topic, uint32_t queue_id, int64_t offset);
 /* Returns true, once for each connection and queue, if no heartbeat has named the sender of such a pull and it may be
  * an introduced member. If it were served, it would get the queue's later messages before the first ones. */
-bool reader_tracker_awaits_heartbeat(const struct front *f, const struct pending *pull, struct str group,
-                                     const struct topic *topic, uint32_t queue_id);
+bool reader_tracker_awaits_heartbeat(struct reader_tracker *reader_tracker, const struct pending *pull,
+                                     struct str group, const struct topic *topic, uint32_t queue_id);
 /* Records a broadcasting member that another broker group knows. Returns true if `done` will be called. */
-bool reader_tracker_introduce(const struct front *f, const struct reader_id *member, proposed_fn done,
-                              void *arg);
+bool reader_tracker_introduce(struct reader_tracker *reader_tracker, const struct reader_id *member,
+                              proposed_fn done, void *arg);
 /* The group pulls from or subscribes to a light queue or lite topic, which need not exist. */
-void reader_tracker_on_light(const struct front *f, struct str group, uint32_t topic_uid, struct str name);
+void reader_tracker_on_light(struct reader_tracker *reader_tracker, struct str group, uint32_t topic_uid,
+                             struct str name);
 
 /* Only recorded readers get a tombstone, without which they would skip the first messages of a deleted queue's
  * successor. So a group gets no message before it is recorded: if this returns true, the pull starts over after that.
  * `light_queue` is empty for a topic, which must exist. */
-bool reader_tracker_holds_pull(const struct request *req, struct str group, uint32_t topic_uid,
-                               struct str light_queue);
+bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const struct request *req,
+                               struct str group, uint32_t topic_uid, struct str light_queue);
 /* Proposes the waiting readers, which have not pulled yet. Call it before a deletion of a topic or light queue. */
-void reader_tracker_before_delete(const struct front *f);
+void reader_tracker_before_delete(struct reader_tracker *reader_tracker);
 
 /* Returns the wall-clock time at which the row expires unless its reader is seen again. */
-uint64_t reader_tracker_expiry_ms(const struct front *f, const struct known_reader *r);
+uint64_t reader_tracker_expiry_ms(struct reader_tracker *reader_tracker, const struct known_reader *r);
 /* Returns true if the row says nothing that the group's committed offsets do not say. */
 bool reader_tracker_is_redundant(const struct state *s, const struct known_reader *r);
 

@@ -74,15 +74,15 @@ static void follow_holder(struct reserve *r, const struct front *f, const struct
     r->holder = *holder;
 }
 
-void reserve_open(struct reserve *r, const struct front *f, const struct unread_holder *holder,
-                  uint64_t now_ms)
+void reserve_open(struct reserve *r, const struct front *f, struct disk_space_watch *disk_space,
+                  const struct unread_holder *holder, uint64_t now_ms)
 {
     follow_holder(r, f, holder, now_ms);
     uint64_t bytes = log_bytes(f);
     if (r->full_bytes == 0)
         r->full_bytes = bytes;
     uint64_t wanted = MAX(r->full_bytes / LOG_SHARE, SEGMENTS_MIN * (uint64_t)f->settings->segment_bytes);
-    uint64_t largest = MAX(bytes + disk_space_headroom(f->disk_space), r->full_bytes);
+    uint64_t largest = MAX(bytes + disk_space_headroom(disk_space), r->full_bytes);
     r->part_bytes = MIN(wanted, (largest - r->full_bytes) / 2);
     note_members(r, f);
 }

@@ -17,6 +17,8 @@
 #include "broker/retention/unread.h"
 #include "common/net/addr.h"
 
+struct disk_space_watch;
+
 #define RESERVE_HOSTS_MAX   256u /* Limits the hosts that may use the reserve; a new one replaces the oldest. */
 #define RESERVE_SENDERS_MAX 1024u /* Limits the connections that share one grant. */
 
@@ -37,8 +39,8 @@ struct reserve {
 };
 
 /* The log is full, and this reader holds its oldest unread message. Call it after each survey. */
-void reserve_open(struct reserve *r, const struct front *f, const struct unread_holder *holder,
-                  uint64_t now_ms);
+void reserve_open(struct reserve *r, const struct front *f, struct disk_space_watch *disk_space,
+                  const struct unread_holder *holder, uint64_t now_ms);
 /* Nothing holds the log. */
 void reserve_close(struct reserve *r);
 /* A consumer of the group runs at this address. */

@@ -47,6 +47,9 @@ struct plan {
 
 struct retention {
     struct front *f;
+    struct disk_space_watch *disk_space;
+    struct mover *mover;
+    struct damage *damage;
     struct timer timer, recount_timer;
     struct piecework tidy;
     uint64_t decided_ms;   /* loop time: when the leader thought about it last */
@@ -157,7 +160,7 @@ static dl_pos_t find_forced(const struct retention *r, const struct dl_store_vie
     uint64_t deletable = newest - MIN(space.look.begin_pos, newest);
     uint64_t excess = used - limit + 1;
     if (excess > deletable) /* The ratio is out of reach. Deleting still helps if it lets sends go on. */
-        excess = disk_space_shortfall(f->disk_space, &space);
+        excess = disk_space_shortfall(r->disk_space, &space);
     if (excess == 0 || excess > deletable) {
         *block = BLOCK_OTHER_FILES;
         return 0;
@@ -213,12 +216,12 @@ static struct plan make_plan(struct retention *r, uint32_t hours, uint64_t now_m
 }
 
 /* Sends are refused, or will be soon, unless the log shrinks. */
-static bool disk_is_tight(const struct front *f)
+static bool disk_is_tight(const struct front *f, struct disk_space_watch *disk_space)
 {
     const struct settings *s = f->settings;
     const char *why;
     return used_percent(f) + NEAR_PERCENT >= (uint64_t)MIN(s->disk_force_percent, s->disk_warning_percent) ||
-           disk_space_is_short(f->disk_space, &why);
+           disk_space_is_short(disk_space, &why);
 }
 
 /* ---- the leader: deleting ---- */
@@ -310,7 +313,7 @@ static void on_surveyed(void *arg, const struct unread_result *found)
         char holders[REPORT_TEXT_MAX];
         report_name_holders(found, holders);
         report_block(&r->report, BLOCK_UNREAD, holders);
-        reserve_open(&r->reserve, f, &found->holders[0], loop_now_ms(f->loop));
+        reserve_open(&r->reserve, f, r->disk_space, &found->holders[0], loop_now_ms(f->loop));
         /* To delete the read part of the holder's segment would free nothing. */
         dl_pos_t hold = segment_start(f, found->holders[0].position);
         plan->before = MIN(plan->before, MAX(hold, plan->expired));
@@ -319,7 +322,7 @@ static void on_surveyed(void *arg, const struct unread_result *found)
     }
     if (plan->before <= plan->begin)
         return;
-    mover_start(f->mover, plan->before);
+    mover_start(r->mover, plan->before);
     plan->before = MIN(plan->before, plan->needed_from);
     if (plan->before <= plan->begin) /* Its waiting messages have to be moved first. */
         return;
@@ -335,7 +338,7 @@ static void wait_for_archive(struct retention *r)
     const struct front *f = r->f;
     struct plan *plan = &r->plan;
     bool is_yet_to_begin = settings_archives(f->settings) && state_archive(f->state)->head.origin == 0;
-    bool is_held = f->archive_holds_log && f->archive_holds_log(f->archive_arg);
+    bool is_held = front_ask(f, EVENT_HOLDS_LOG, NULL);
     r->wanted = plan->before;
     plan->before = MIN(plan->before, is_yet_to_begin || is_held ? 0 : state_archive_limit(f->state));
     if (plan->before > plan->begin || r->wanted <= plan->begin)
@@ -358,10 +361,10 @@ static void decide(struct retention *r, uint32_t hours)
     struct plan *plan = &r->plan;
     *plan = make_plan(r, hours, clock_wall_ms());
     wait_for_archive(r);
-    dl_pos_t limit =
-        plan->before > plan->begin
-            ? laggards_limit(&r->laggards, f, plan->before, disk_is_tight(f), r->decided_ms, &plan->laggard)
-            : plan->before;
+    dl_pos_t limit = plan->before > plan->begin
+                         ? laggards_limit(&r->laggards, f, plan->before, disk_is_tight(f, r->disk_space),
+                                          r->decided_ms, &plan->laggard)
+                         : plan->before;
     /* An entry that is on its way to a healthy replica holds only a part of a segment, which frees no file. */
     if (limit < plan->before && limit < segment_start(f, plan->before) && plan->block == BLOCK_NONE)
         plan->block = BLOCK_REPLICA;
@@ -398,8 +401,9 @@ static void lead(struct retention *r)
     uint64_t now_ms = loop_now_ms(f->loop);
     laggards_watch(&r->laggards, f, now_ms);
     /* Sends must be refused before the disk is full, and resume soon after the consumers have read on. */
-    bool is_urgent = r->is_asked || r->report.block == BLOCK_UNREAD || r->archive_waits_ms > 0 ||
-                     ((retains_unread(r) || settings_archives(f->settings)) && disk_is_tight(f));
+    bool is_urgent =
+        r->is_asked || r->report.block == BLOCK_UNREAD || r->archive_waits_ms > 0 ||
+        ((retains_unread(r) || settings_archives(f->settings)) && disk_is_tight(f, r->disk_space));
     if (!is_urgent && r->end_pos > 0 && now_ms < r->decided_ms + (uint64_t)f->settings->clean_interval_ms)
         return;
     uint32_t hours; /* deleteWhen was checked when it was set */
@@ -488,23 +492,27 @@ void retention_print_metrics(const struct retention *r, const char *labels, stru
     static const char no_room[] = "ledgermq_catch_up_blocked";
     report_print_metrics(&r->report, labels, out);
     metrics_family(out, no_room, "1 when this replica needs a snapshot and has no room for it", METRIC_GAUGE);
-    metrics_value(out, no_room, labels, "", r->f->damage->no_room[0] != '\0');
+    metrics_value(out, no_room, labels, "", r->damage->no_room[0] != '\0');
 }
 
 void retention_put_info(const struct retention *r, struct jw *w)
 {
     jw_put_cstr(w, "retainUnreadMessages", r->f->settings->retain_unread ? "true" : "false");
-    jw_put_cstr(w, "catchUpBlocked", r->f->damage->no_room);
+    jw_put_cstr(w, "catchUpBlocked", r->damage->no_room);
     jw_put_u64_text(w, "retentionClockMs", state_retention(r->f->state)->clock_ms);
     report_put_info(&r->report, w);
 }
 
 /* ---- life ---- */
 
-struct retention *retention_new(struct front *f)
+struct retention *retention_new(struct front *f, struct disk_space_watch *disk_space, struct mover *mover,
+                                struct damage *damage)
 {
     struct retention *r = mem_new(1, sizeof *r);
     r->f = f;
+    r->disk_space = disk_space;
+    r->mover = mover;
+    r->damage = damage;
     r->survey = unread_new(f, on_surveyed, r);
     r->min_offsets.f = r->agreement.f = f;
     age_clock_init(&r->clock, f);

@@ -32,9 +32,13 @@ struct front;
 struct jw;
 struct retention;
 struct unread_result;
+struct damage;
+struct disk_space_watch;
+struct mover;
 union addr;
 
-struct retention *retention_new(struct front *f);
+struct retention *retention_new(struct front *f, struct disk_space_watch *disk_space, struct mover *mover,
+                                struct damage *damage);
 /* Node and store are about to go. */
 void retention_stop(struct retention *r);
 void retention_free(struct retention *r);

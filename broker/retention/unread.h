@@ -24,7 +24,7 @@
 #include "broker/context/context.h"
 #include "broker/retention/unread_result.h"
 
-/* The result is lent for the call. It is not called after front_stop. */
+/* The result is lent for the call. It is not called after modules_stop. */
 typedef void (*unread_fn)(void *arg, const struct unread_result *result);
 
 struct unread_survey;

@@ -226,7 +226,7 @@ void contacts_answer(struct contacts *c, const struct reply_to *to, struct str b
         if (q.forget.len > 0 && roster_forget(&c->roster, q.forget))
             LOG_INFO("broker forgotten", "broker=%.*s", (int)q.forget.len, q.forget.p);
         struct bld report = bld_of(ROSTER_BYTES_MAX);
-        report_write(c->f, &c->roster, &q, &report);
+        report_write(c->f, c->replica_drain, &c->roster, &q, &report);
         reply_body(to, &report);
     } else {
         if (rc != ERR_AGAIN)
@@ -238,10 +238,11 @@ void contacts_answer(struct contacts *c, const struct reply_to *to, struct str b
 
 /* ---- life ---- */
 
-void contacts_init(struct contacts *c, const struct front *f)
+void contacts_init(struct contacts *c, const struct front *f, struct replica_drain *replica_drain)
 {
     const struct settings *s = f->settings;
-    *c = (struct contacts){.f = f, .lines = {.loop = f->loop, .key = f->cluster_key}};
+    *c = (struct contacts){
+        .f = f, .replica_drain = replica_drain, .lines = {.loop = f->loop, .key = f->cluster_key}};
     c->roster.awaits_list = str_of(s->namesrv_addr).len > 0 || s->namesrv_by_server;
     c->roster.self = (struct card){.cluster = str_of(s->cluster_name),
                                    .broker = str_of(s->broker_name),

@@ -16,6 +16,7 @@
 
 struct contacts {
     const struct front *f;
+    struct replica_drain *replica_drain;
     struct roster roster;
     struct lines lines;
     char grpc_address[ADDRESSES_TEXT_MAX]; /* of this replica's card */
@@ -27,7 +28,7 @@ struct contacts {
 /* The report is taken over; NULL: there is none. Called once, possibly before the question's function returns. */
 typedef void (*report_fn)(void *arg, struct report *report);
 
-void contacts_init(struct contacts *c, const struct front *f);
+void contacts_init(struct contacts *c, const struct front *f, struct replica_drain *replica_drain);
 /* Questions to other groups end inside this call, those to our own when the transport is closed. */
 void contacts_stop(struct contacts *c);
 void contacts_release(struct contacts *c);

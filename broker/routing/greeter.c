@@ -126,7 +126,7 @@ static void on_tick(void *arg)
     lines_close_older(&c->lines, now_ms > LINE_IDLE_MS ? now_ms - LINE_IDLE_MS : 0);
     roster_file_update(g->file, now_ms);
     if (changed)
-        g->on_change(g->arg);
+        g->contacts->f->raise(g->contacts->f, &(struct front_event){.kind = EVENT_BROKERS_CHANGED});
 }
 
 void greeter_start(struct greeter *g)

@@ -18,7 +18,6 @@ struct greeter {
     struct contacts *contacts;
     struct roster_file *file;
     const char *(*nameserver)(void *arg); /* one that knows us, lent; NULL: none does */
-    void (*on_change)(void *arg);         /* of the roster's cards */
     void *arg;
     /* private */
     struct timer tick;

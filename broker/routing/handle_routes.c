@@ -32,7 +32,7 @@ static struct str came_by(const struct request *req)
         while (addr_list_next(&lists[i], &name, &address))
             if (str_eq(address, remoting_str(req->cmd, FIELD_CALLED)))
                 return name;
-    return str_of(advertised_applies(desk->contacts.f, req) ? ADVERTISED_LISTENER : "");
+    return str_of(front_ask(desk->contacts.f, EVENT_IS_MAPPED, req) ? ADVERTISED_LISTENER : "");
 }
 
 /* A request for a route that waits while its topic is created. */

@@ -37,7 +37,7 @@ static void write_standbys(struct jw *w, const struct dl_members *members)
     jw_end_array(w);
 }
 
-static void write_role(struct jw *w, const struct front *f)
+static void write_role(struct jw *w, const struct front *f, struct replica_drain *replica_drain)
 {
     const struct gate_role *role = gate_role(f->gate);
     struct dl_node_status status;
@@ -49,7 +49,7 @@ static void write_role(struct jw *w, const struct front *f)
     jw_put_u64(w, "applied", status.applied);
     jw_put_bool(w, "leads", role->serving);
     jw_put_bool(w, "current", role->serving || follows);
-    if (replica_drain_is_withdrawn(f->replica_drain))
+    if (replica_drain_is_withdrawn(replica_drain))
         jw_put_bool(w, "drained", true);
     write_standbys(w, f->members);
     if (!gate_can_read(f->gate))
@@ -70,8 +70,8 @@ static void write_names(struct jw *w, const struct state *state, struct str afte
     jw_end_array(w);
 }
 
-void report_write(const struct front *f, const struct roster *roster, const struct question *q,
-                  struct bld *out)
+void report_write(const struct front *f, struct replica_drain *replica_drain, const struct roster *roster,
+                  const struct question *q, struct bld *out)
 {
     struct jw w = jw_of(out);
     jw_object(&w);
@@ -81,7 +81,7 @@ void report_write(const struct front *f, const struct roster *roster, const stru
         jw_put_cstr(&w, "groupAddress", f->settings->group_address);
         jw_put_str(&w, "groupListeners", str_of(settings_group_listeners(f->settings)));
     }
-    write_role(&w, f);
+    write_role(&w, f, replica_drain);
     const struct topic *t = q->topic.len > 0 ? state_topic(f->state, q->topic) : NULL;
     if (t) {
         jw_key(&w, "queues");

@@ -9,6 +9,8 @@
 #include "broker/context/context.h"
 #include "broker/routing/roster.h"
 
+struct replica_drain;
+
 #define REPORT_NAMES_MAX 512u /* topic names in one report */
 
 /* What is wanted besides card and role. Texts are lent, and empty when they are not wanted. */
@@ -44,8 +46,8 @@ void question_write(struct jw *w, const struct question *q);
 struct question question_read(const struct json *object);
 
 /* This replica's report. */
-void report_write(const struct front *f, const struct roster *roster, const struct question *q,
-                  struct bld *out);
+void report_write(const struct front *f, struct replica_drain *replica_drain, const struct roster *roster,
+                  const struct question *q, struct bld *out);
 /* ERR_MALFORMED, ERR_INVALID. After success: json_free(report->doc). */
 int report_read(struct str text, struct report *report, struct err *err) MUSTCHECK;
 

@@ -8,9 +8,9 @@
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 
-#define BROKER(handler, routing)
+#define BROKER(module, handler, routing)
 #define ROUTING(handler) .fn = handler
-#define PEER(handler)
+#define PEER(module, handler)
 #define NO_BROKER
 
 static const struct dispatch_row rows[] = {
@@ -23,6 +23,7 @@ struct routing {
     struct dispatch dispatch;
     struct greeter greeter;
     struct front *f;
+    struct dispatch *first; /* the broker's, which hands on to ours */
 };
 
 /* ---- routeListeners ---- */
@@ -91,9 +92,9 @@ bool routing_on_relay(struct routing *r, uint64_t ticket, const struct dl_relay 
     return ours;
 }
 
-static struct str replica_address(void *arg, dl_peer_t id)
+struct str routing_replica_address(const struct routing *r, dl_peer_t id)
 {
-    const struct roster *roster = arg;
+    const struct roster *roster = &r->desk.contacts.roster;
     const struct replica *replica = roster_find(roster, roster->self.broker, id);
     return replica ? replica->card.address : STR("");
 }
@@ -105,20 +106,18 @@ struct routing *routing_new(const struct routing_opts *opts)
     struct routing *r = mem_new(1, sizeof *r);
     struct contacts *contacts = &r->desk.contacts;
     r->f = opts->front;
-    contacts_init(contacts, r->f);
+    r->first = opts->dispatch;
+    contacts_init(contacts, r->f, opts->replica_drain);
     r->desk.batches.contacts = contacts;
     r->greeter =
         (struct greeter){.contacts = contacts,
                          .file = roster_file_open(r->f->settings->store_dir, &contacts->roster, opts->worker),
                          .nameserver = opts->nameserver,
-                         .on_change = opts->on_change,
                          .arg = opts->arg};
     greeter_start(&r->greeter);
     dispatch_init(&r->dispatch, rows, sizeof rows / sizeof rows[0], &r->desk);
-    admission_guard(r->f, &r->dispatch);
-    r->f->dispatch.next = &r->dispatch;
-    r->f->replica_address = replica_address;
-    r->f->replica_arg = &contacts->roster;
+    admission_guard(r->f, opts->audit, &r->dispatch);
+    r->first->next = &r->dispatch;
     return r;
 }
 
@@ -147,8 +146,7 @@ void routing_free(struct routing *r)
 {
     if (!r)
         return;
-    r->f->dispatch.next = NULL;
-    r->f->replica_address = NULL;
+    r->first->next = NULL;
     batches_release(&r->desk.batches);
     routing_release_lists(&r->desk);
     roster_file_free(r->greeter.file);

@@ -48,7 +48,7 @@ static void on_report(void *arg, struct report *report)
 static void ask_self(struct survey *s, const struct question *q)
 {
     struct bld out = bld_of(ROSTER_BYTES_MAX);
-    report_write(s->c->f, &s->c->roster, q, &out);
+    report_write(s->c->f, s->c->replica_drain, &s->c->roster, q, &out);
     struct buf *text = bld_take(&out);
     struct report report;
     int rc = report_read((struct str){(const char *)text->data, text->len}, &report, NULL);

@@ -33,6 +33,8 @@ struct lane {
 
 struct drainer {
     const struct front *f;
+    struct disk_space_watch *disk_space;
+    struct retention *retention;
     struct timer timer;
     bool awake; /* the timer is set */
     uint32_t under_way, turn;
@@ -249,11 +251,10 @@ static bool is_active(const struct drain *d)
 
 static void work_on(struct lane *l, const struct drain *d)
 {
-    const struct front *f = l->of->f;
     const char *why;
     if (d->phase == DRAIN_FOLDING)
         finish_folding(l, d);
-    else if (disk_space_is_short(f->disk_space, &why) || retention_is_near_force(f->retention))
+    else if (disk_space_is_short(l->of->disk_space, &why) || retention_is_near_force(l->of->retention))
         note_trouble(l, "diskFull"); /* more copies would push out messages that nobody has consumed */
     else
         begin_batch(l, d);
@@ -291,10 +292,13 @@ const char *drainer_trouble(struct drainer *w, const struct drain *d)
 
 /* ---- life ---- */
 
-struct drainer *drainer_new(const struct front *f)
+struct drainer *drainer_new(const struct front *f, struct disk_space_watch *disk_space,
+                            struct retention *retention)
 {
     struct drainer *w = mem_new(1, sizeof *w);
     w->f = f;
+    w->disk_space = disk_space;
+    w->retention = retention;
     timer_init(&w->timer, f->loop, on_timer, w);
     return w;
 }

@@ -13,8 +13,11 @@
 
 struct drain;
 struct front;
+struct disk_space_watch;
+struct retention;
 
-struct drainer *drainer_new(const struct front *f);
+struct drainer *drainer_new(const struct front *f, struct disk_space_watch *disk_space,
+                            struct retention *retention);
 void drainer_free(struct drainer *w);
 /* Entries were applied, or this replica has begun to serve: there may be a drain now. */
 void drainer_look(struct drainer *w);

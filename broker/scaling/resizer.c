@@ -65,7 +65,7 @@ int resizer_check_kept(const struct request *req, const struct topic *t, uint32_
 {
     if (!resizer_needs_empty(req, t, read_queues, attributes))
         return 0;
-    struct cut *cut = cut_queues(req->user, t, read_queues);
+    struct cut *cut = cut_queues(req->context, t, read_queues);
     bool was_discarded = cut->kept > 0 && t->resize && t->resize->read_queues == read_queues;
     uint64_t kept = was_discarded ? 0 : cut->messages;
     cuts_free(&cut);
@@ -78,14 +78,14 @@ int resizer_check_kept(const struct request *req, const struct topic *t, uint32_
                    read_queues, kept, t->is_compacted ? "compaction" : ATTR_RESERVE_TIME);
 }
 
-static bool phase_is_over(const struct front *f, const struct topic *t)
+static bool phase_is_over(const struct front *f, struct leaders *leaders, const struct topic *t)
 {
     const struct resize *r = t->resize;
     char group[GROUP_NAME_MAX + 1];
     if (r->phase == RESIZE_FENCED)
         return !resizer_waits(f, t, group);
     /* Each leader grants the whole grace: while there was none, producers could not learn the route. */
-    uint64_t until_ms = MAX(r->since_ms, f->leaders->offices[f->leaders->count - 1].serving_ms) + r->grace_ms;
+    uint64_t until_ms = MAX(r->since_ms, leaders->offices[leaders->count - 1].serving_ms) + r->grace_ms;
     /* The state's clock is ahead of ours if that of an earlier leader was. */
     return clock_wall_ms() >= until_ms || state_clock_ms(f->state) >= until_ms;
 }
@@ -95,7 +95,7 @@ static void on_step(void *ctx, int err, const struct dl_entry *e, const struct s
     (void)ctx, (void)err, (void)e, (void)r;
 }
 
-void resizer_look(const struct front *f)
+void resizer_look(const struct front *f, struct leaders *leaders)
 {
     const struct topic *t;
     for (uint32_t i = 0; gate_can_write(f->gate) && (t = state_resizing(f->state, i)); i++) {
@@ -103,7 +103,7 @@ void resizer_look(const struct front *f)
         Ledgermq__Command__ResizeStep step = LEDGERMQ__COMMAND__RESIZE_STEP__INIT;
         step.topic = memcpy(name, t->name, sizeof name);
         step.entry = t->resize->entry;
-        if (phase_is_over(f, t))
+        if (phase_is_over(f, leaders, t))
             propose_command(f->proposals, CMD_RESIZE_STEP, &step.base, on_step, NULL);
     }
 }

@@ -7,6 +7,7 @@
 
 struct front;
 struct request;
+struct leaders;
 
 /* Returns true if the read queues that are to go have messages that `group` has not read. It is empty if nobody reads
  * the topic. */
@@ -19,6 +20,6 @@ bool resizer_needs_empty(const struct request *req, const struct topic *t, uint3
 int resizer_check_kept(const struct request *req, const struct topic *t, uint32_t read_queues,
                        const char *attributes, struct err *err) MUSTCHECK;
 /* Every second. A step that was lost is proposed again; one that comes twice changes nothing. */
-void resizer_look(const struct front *f);
+void resizer_look(const struct front *f, struct leaders *leaders);
 
 #endif

@@ -47,6 +47,9 @@ struct guest {
 
 struct admission {
     const struct front *f;
+    struct freshness *freshness;
+    struct audit *audit;
+    struct slots *slots;
     struct judge *judge;
     bool enforces;
     struct guest *guests;
@@ -161,7 +164,7 @@ static void on_retry(void *arg)
         struct guest *g = TAILQ_FIRST(&a->waiting);
         if (!g)
             return;
-        bool is_ready = freshness_covers(a->f->freshness, g->waiting.came_us) &&
+        bool is_ready = freshness_covers(a->freshness, g->waiting.came_us) &&
                         !(g->waiting.needs_admin && state_supers(a->f->state) == 0);
         if (!is_ready && loop_now_ms(a->f->loop) < g->waiting.until_ms) {
             timer_start(&a->retry, RETRY_MS);
@@ -184,7 +187,7 @@ static void on_fresher(void *arg)
 static uint64_t wait_until_ms(const struct admission *a)
 {
     const struct settings *s = a->f->settings;
-    uint64_t now_ms = loop_now_ms(a->f->loop), sure_us = freshness_sure_us(a->f->freshness);
+    uint64_t now_ms = loop_now_ms(a->f->loop), sure_us = freshness_sure_us(a->freshness);
     uint64_t stale_from_ms = sure_us > 0 ? sure_us / 1000 + (uint64_t)s->acl_stale_ms : a->started_ms;
     return (now_ms < stale_from_ms ? now_ms : stale_from_ms) + (uint64_t)s->park_read_ms;
 }
@@ -213,7 +216,7 @@ static bool begin_to_wait(struct admission *a, struct guest *g, struct dispatch 
 static bool is_recent(struct admission *a)
 {
     uint64_t now_ms = loop_now_ms(a->f->loop), stale_ms = (uint64_t)a->f->settings->acl_stale_ms;
-    return freshness_covers(a->f->freshness, now_ms > stale_ms ? (now_ms - stale_ms) * 1000 : 0);
+    return freshness_covers(a->freshness, now_ms > stale_ms ? (now_ms - stale_ms) * 1000 : 0);
 }
 
 /* Returns true while the leader has yet to create the group's first Super user (first_admin.h). */
@@ -231,7 +234,7 @@ static bool is_premature(const struct admission *a, const struct access_verdict 
 /* The table is recent enough for this verdict: see admission.h. */
 static bool is_final(struct admission *a, const struct remoting_cmd *cmd, const struct access_verdict *v)
 {
-    struct freshness *fr = a->f->freshness;
+    struct freshness *fr = a->freshness;
     if (is_premature(a, v)) {
         (void)is_recent(a); /* The time of the last confirmation decides how long the request may wait. */
         return false;
@@ -259,7 +262,7 @@ static void tell_audit(const struct admission *a, struct request *req, const cha
                        const struct access_verdict *v)
 {
     bool allowed = v->finding == FOUND_ALLOWED;
-    audit_request(a->f->audit, req,
+    audit_request(a->audit, req,
                   &(struct audit_judgement){.verdict = allowed       ? AUDIT_ALLOWED
                                                        : a->enforces ? AUDIT_REFUSED
                                                                      : AUDIT_TOLERATED,
@@ -292,7 +295,7 @@ static void refuse_unjudged(const struct admission *a, const struct request *req
 {
     metric_add(&a->f->counters->unjudged, 1);
     reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE, "this replica cannot tell who may do what: %s",
-               awaits_first_admin(a) && freshness_sure_us(a->f->freshness) > 0
+               awaits_first_admin(a) && freshness_sure_us(a->freshness) > 0
                    ? "the group has no Super user yet"
                    : "no leader has confirmed its users and rules");
 }
@@ -365,7 +368,7 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
         if (req->cmd->code == HEART_BEAT)
             note_heartbeat(a, g, req->identity.user, passes);
         if (passes && v.user && !v.user->super)
-            passes = slots_admit(a->f->slots, &g->slot, req, row);
+            passes = slots_admit(a->slots, &g->slot, req, row);
     } else if (begin_to_wait(a, g, d, req)) {
         g->waiting.needs_admin = is_premature(a, &v);
         return false;
@@ -384,10 +387,10 @@ static bool admit_all(void *audit, struct dispatch *d, struct request *req, cons
     return !refuses_closed_group(req, row);
 }
 
-void admission_guard(const struct front *f, struct dispatch *d)
+void admission_guard(const struct front *f, struct audit *audit, struct dispatch *d)
 {
     d->admit = f->admission ? admit : admit_all;
-    d->admit_arg = f->admission ? (void *)f->admission : f->audit;
+    d->admit_arg = f->admission ? (void *)f->admission : audit;
 }
 
 /* ---- later verdicts ---- */
@@ -503,7 +506,7 @@ bool admission_sign_for(struct admission *a, struct request *req, struct remotin
 void admission_sign_again(const struct admission *a, const struct pending *p, struct remoting_out *out,
                           struct str body, char signature[SIGNATURE_CHARS + 1])
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     const struct account *user =
         a && p->identity.user.len > 0 ? judge_find_user(a->judge, p->identity.user) : NULL;
     cluster_key_put_client(f->cluster_key, out, user ? p->identity.user : STR(""), &p->client);
@@ -520,12 +523,12 @@ void admission_on_close(struct admission *a, uint64_t handle_id)
         return;
     end_strangeness(a, g);
     buf_unref(end_waiting(a, g));
-    slots_release(a->f->slots, &g->slot);
+    slots_release(a->slots, &g->slot);
     HASH_DEL(a->guests, g);
     free(g);
 }
 
-static struct judge *judge_of(const struct front *f)
+static struct judge *judge_of(const struct front *f, const struct account_source *more_accounts)
 {
     const struct settings *s = f->settings;
     struct judge_opts opts = {.state = f->state,
@@ -533,21 +536,25 @@ static struct judge *judge_of(const struct front *f)
                               .authorizes = settings_authorizes(s),
                               .cluster = str_of(s->cluster_name),
                               .trace_topic = str_of(s->trace_topic_name)};
-    if (f->more_accounts)
-        opts.second = *f->more_accounts;
+    if (more_accounts)
+        opts.second = *more_accounts;
     /* settings_group has looked. */
     ENSURE(code_list_read(s->authentication_whitelist, &opts.for_anybody, NULL) == 0);
     ENSURE(code_list_read(s->authorization_whitelist, &opts.for_every_user, NULL) == 0);
     return judge_new(&opts);
 }
 
-struct admission *admission_new(const struct front *f)
+struct admission *admission_new(const struct front *f, struct freshness *freshness, struct audit *audit,
+                                struct slots *slots, const struct account_source *more_accounts)
 {
     if (!settings_authenticates(f->settings))
         return NULL;
     struct admission *a = mem_new(1, sizeof *a);
     a->f = f;
-    a->judge = judge_of(f);
+    a->freshness = freshness;
+    a->audit = audit;
+    a->slots = slots;
+    a->judge = judge_of(f, more_accounts);
     a->enforces = !f->settings->acl_permissive;
     a->started_ms = loop_now_ms(f->loop);
     TAILQ_INIT(&a->strangers);
@@ -555,7 +562,7 @@ struct admission *admission_new(const struct front *f)
     timer_init(&a->retry, f->loop, on_retry, a);
     timer_init(&a->eviction, f->loop, on_eviction, a);
     /* With aclPermissive, admission_verdict still needs accounts that the leader has confirmed. */
-    freshness_watch(f->freshness, (uint32_t)f->settings->acl_stale_ms / QUESTIONS_PER_STALE, on_fresher, a);
+    freshness_watch(freshness, (uint32_t)f->settings->acl_stale_ms / QUESTIONS_PER_STALE, on_fresher, a);
     return a;
 }
 

@@ -21,17 +21,23 @@
 #include "broker/request/pending.h"
 #include "common/auth/signature.h"
 
+struct account_source;
+struct audit;
+struct freshness;
+struct slots;
+
 #define STRANGER_MS 10000u
 
 /* NULL when the settings leave the broker open. */
-struct admission *admission_new(const struct front *f);
+struct admission *admission_new(const struct front *f, struct freshness *freshness, struct audit *audit,
+                                struct slots *slots, const struct account_source *more_accounts);
 /* Those who wait are told that this broker ends. */
 void admission_stop(struct admission *a);
 void admission_free(struct admission *a);
 
 /* Judge all requests that come to this table and are not admitted yet. Every listener must report its clients' opening
  * and closing: a request without such a client is refused. An open broker only tells the audit trail of them. */
-void admission_guard(const struct front *f, struct dispatch *d);
+void admission_guard(const struct front *f, struct audit *audit, struct dispatch *d);
 void admission_on_open(struct admission *a, struct client_handle handle, const union addr *peer);
 void admission_on_close(struct admission *a, uint64_t handle_id);
 

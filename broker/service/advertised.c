@@ -6,7 +6,7 @@
 
 #define ADDRESS_MAX 240u /* With the listener's name, it must fit into a route. */
 
-int advertised_set(struct front *f, struct str address, struct err *err)
+int advertised_set(struct front *f, struct conf *conf, struct str address, struct err *err)
 {
     if (!f->settings->dev)
         return err_set(err, ERR_INVALID,
@@ -18,7 +18,7 @@ int advertised_set(struct front *f, struct str address, struct err *err)
         return err_set(err, ERR_INVALID,
                        ADVERTISED_KEY ": \"%.*s\" is no host:port to which clients can connect",
                        (int)address.len, address.p);
-    conf_replace(f->conf, ADVERTISED_KEY, address);
+    conf_replace(conf, ADVERTISED_KEY, address);
     /* Clients look a message up at the address in its id, which has room only for IPv4. */
     union addr ip;
     if (addr_numeric(strcmp(host, "localhost") == 0 ? "127.0.0.1" : host, port, &ip) &&
@@ -27,17 +27,17 @@ int advertised_set(struct front *f, struct str address, struct err *err)
     return 0;
 }
 
-static bool is_local(const struct front *f, const union addr *client)
+static bool is_local(struct in_addr own_ip, const union addr *client)
 {
     if (client->any.sa_family == AF_INET6)
         return IN6_IS_ADDR_LOOPBACK(&client->v6.sin6_addr);
     in_addr_t ip = client->v4.sin_addr.s_addr;
-    return ip == htonl(INADDR_LOOPBACK) || ip == f->own_ip.s_addr;
+    return ip == htonl(INADDR_LOOPBACK) || ip == own_ip.s_addr;
 }
 
 /* mqadmin and the console also run inside the broker's container, where the mapped port does not exist. */
-bool advertised_applies(const struct front *f, const struct request *req)
+bool advertised_applies(const struct front *f, struct in_addr own_ip, const struct request *req)
 {
     return f->settings->advertised_address &&
-           !(client_is_ours(req->reply.library) && is_local(f, &req->client));
+           !(client_is_ours(req->reply.library) && is_local(own_ip, &req->client));
 }

@@ -59,7 +59,8 @@ static void drop(void *arg)
 void *answer_new(const struct request *req, size_t size, bool (*next)(struct answer *a))
 {
     struct answer *a = mem_new(1, size);
-    a->f = req->user;
+    a->f = req->context;
+    a->user = req->user;
     a->next = next;
     a->body = bld_of(FRONT_BODY_MAX);
     a->w = jw_of(&a->body);

@@ -27,6 +27,7 @@
 struct answer {
     struct jw w; /* into the body */
     const struct front *f;
+    const void *user; /* that of the request */
     /* Where the answer is in the table it is about: a walk, or the name of the last topic or group that it has.
      * Zero when the handler keeps its place otherwise. */
     struct walk walk;

@@ -6,24 +6,24 @@
 #include "common/auth/signature.h"
 #include "common/json/json_put.h"
 
-void audit_started(const struct front *f)
+void audit_started(const struct front *f, struct audit *audit)
 {
-    struct jw *w = audit_begin_event(f->audit, "started");
+    struct jw *w = audit_begin_event(audit, "started");
     if (!w)
         return;
     jw_put_bool(w, "authenticates", settings_authenticates(f->settings));
     jw_put_bool(w, "authorizes", settings_authorizes(f->settings));
     jw_put_bool(w, "permissive", f->settings->acl_permissive);
-    audit_end_event(f->audit);
+    audit_end_event(audit);
 }
 
-void audit_leading(const struct front *f, dl_term_t term)
+void audit_leading(struct audit *audit, dl_term_t term)
 {
-    struct jw *w = audit_begin_event(f->audit, "leading");
+    struct jw *w = audit_begin_event(audit, "leading");
     if (!w)
         return;
     jw_put_u64(w, "term", term);
-    audit_end_event(f->audit);
+    audit_end_event(audit);
 }
 
 /* The request may have been judged at another replica. So only the user that it claims is known here. */
@@ -41,9 +41,9 @@ static void put_cause(struct jw *w, const struct pending *request)
     remoting_release(&cmd);
 }
 
-void audit_created(const struct front *f, const struct creation *c, const struct pending *request)
+void audit_created(struct audit *audit, const struct creation *c, const struct pending *request)
 {
-    struct jw *w = audit_begin_event(f->audit, "created");
+    struct jw *w = audit_begin_event(audit, "created");
     if (!w)
         return;
     jw_put_cstr(w, c->is_group ? "group" : "topic", c->name);
@@ -53,5 +53,5 @@ void audit_created(const struct front *f, const struct creation *c, const struct
     }
     if (request)
         put_cause(w, request);
-    audit_end_event(f->audit);
+    audit_end_event(audit);
 }

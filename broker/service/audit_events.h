@@ -7,6 +7,8 @@
 #include "broker/context/context.h"
 #include "broker/request/pending.h"
 
+struct audit;
+
 /* A topic or consumer group that comes into being by being used, or that the broker makes for itself. */
 struct creation {
     bool is_group;
@@ -15,9 +17,9 @@ struct creation {
 };
 
 /* With the switches of access control: a restart may have opened the broker. */
-void audit_started(const struct front *f);
-void audit_leading(const struct front *f, dl_term_t term);
+void audit_started(const struct front *f, struct audit *audit);
+void audit_leading(struct audit *audit, dl_term_t term);
 /* `request` is the kept request that needed it, or NULL. */
-void audit_created(const struct front *f, const struct creation *c, const struct pending *request);
+void audit_created(struct audit *audit, const struct creation *c, const struct pending *request);
 
 #endif

@@ -106,7 +106,7 @@ static void on_wish_done(void *wish, int err, const struct dl_entry *e, const st
     struct wish *w = wish;
     (void)e;
     if (err == 0 && r->code == 0 && !r->repeated)
-        audit_created(w->f, &w->what, w->request);
+        w->f->raise(w->f, &(struct front_event){EVENT_CREATED, .created = {&w->what, w->request}});
     if (w->request)
         go_on(w->request, err, r);
     else if (err == 0 && r->code != 0)
@@ -240,7 +240,7 @@ const char *front_name_in_templates(const struct state *state, const struct sett
 /* Make the topic that this request needs. The request starts over when it is there. */
 static void make_topic(struct request *req, struct str name, uint32_t queues, uint32_t perm)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (gate_is_full(f->gate, req->frame.len))
         gate_refuse_full(req->kept);
     else
@@ -311,7 +311,7 @@ static void on_route(void *arg, int err, const struct remoting_cmd *response)
     static const char mapping[] = "\"topicQueueMappingByBroker\":{\"";
     struct checked_topic *c = arg;
     struct pending *p = c->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (f->stopped || !gate_can_write(f->gate) || state_topic(f->state, str_of(c->name))) {
         gate_again(p);
     } else if (err == 0 && response->body.len > 0 &&
@@ -328,24 +328,27 @@ static void on_route(void *arg, int err, const struct remoting_cmd *response)
 
 /* A restore may have lost a static topic whose other groups are not in the catalogue. Messages in an ordinary one of
  * its name would belong to no logical queue. */
-static void make_topic_from_template(struct request *req, struct str name, uint32_t queues, uint32_t perm)
+static void make_topic_from_template(struct route_lookup *route_lookup, struct request *req, struct str name,
+                                     uint32_t queues, uint32_t perm)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct history_change change;
-    if (!state_history_change(f->state, &change) || !f->nameserver || gate_is_full(f->gate, req->frame.len)) {
+    if (!state_history_change(f->state, &change) || f->settings->isolated ||
+        gate_is_full(f->gate, req->frame.len)) {
         make_topic(req, name, queues, perm);
         return;
     }
     struct checked_topic *c = mem_new(1, sizeof *c);
     *c = (struct checked_topic){.request = gate_keep(req), .queues = queues, .perm = perm};
     ENSURE(str_copy(name, c->name, sizeof c->name));
-    route_lookup_start(f->route_lookup, name, on_route, c);
+    route_lookup_start(route_lookup, name, on_route, c);
 }
 
 /* Creates the topic, or refuses the request. It stays apart, so that a send to a known topic does not pay for it. */
-__attribute__((noinline)) static void handle_unknown_topic(const struct front *f, struct request *req,
-                                                           struct str name, struct str template_name,
-                                                           int32_t queues)
+__attribute__((noinline)) static void handle_unknown_topic(const struct front *f,
+                                                           struct route_lookup *route_lookup,
+                                                           struct request *req, struct str name,
+                                                           struct str template_name, int32_t queues)
 {
     if (!topic_name_ok(name) || memchr(name.p, '+', name.len)) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "topic \"%.*s\": %s", (int)name.len, name.p,
@@ -382,15 +385,16 @@ __attribute__((noinline)) static void handle_unknown_topic(const struct front *f
         return;
     }
     count = (uint32_t)queues < template->write_queues ? (uint32_t)queues : template->write_queues;
-    make_topic_from_template(req, name, count, template->perm & PERM_RW);
+    make_topic_from_template(route_lookup, req, name, count, template->perm & PERM_RW);
 }
 
-const struct topic *front_find_topic(const struct front *f, struct request *req, struct str name,
-                                     struct str template_name, int32_t queues)
+const struct topic *front_find_topic(const struct front *f, struct route_lookup *route_lookup,
+                                     struct request *req, struct str name, struct str template_name,
+                                     int32_t queues)
 {
     const struct topic *t = state_topic(f->state, name);
     if (!t)
-        handle_unknown_topic(f, req, name, template_name, queues);
+        handle_unknown_topic(f, route_lookup, req, name, template_name, queues);
     return t;
 }
 
@@ -482,7 +486,7 @@ static void on_told(void *request)
 void front_on_topic_put(void *request, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct pending *p = request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     (void)e;
     bool overtaken = err == 0 && r->code == RC_SYSTEM_BUSY; /* by another change of its attributes */
     if (err == ERR_NOT_LEADER || err == ERR_LOST || overtaken) {
@@ -490,7 +494,7 @@ void front_on_topic_put(void *request, int err, const struct dl_entry *e, const 
     } else if (gate_reply_if_failed(&p->reply, err, r)) {
         gate_end(p);
     } else {
-        f->when_registered(f->register_arg, on_told, p);
+        front_when_registered(f, on_told, p);
     }
 }
 

@@ -5,14 +5,17 @@
 #include "broker/context/context.h"
 #include "broker/request/pending.h"
 
+struct route_lookup;
+
 /* Call it before a write is refused for what this replica's tables say. Returns true, and tells the client to try
  * again, if the replica has no read lease: another one may lead by now, and have changed them. */
 bool front_refuse_if_stale(const struct front *f, const struct request *req);
 /* The topic, or NULL when the request was taken over: it starts over when the topic has been made (from
  * `template_topic`; %RETRY% topics need none), or has been answered (17 with a remark). `queues`: how many its client
  * wants at most. */
-const struct topic *front_find_topic(const struct front *f, struct request *req, struct str name,
-                                     struct str template_topic, int32_t queues);
+const struct topic *front_find_topic(const struct front *f, struct route_lookup *route_lookup,
+                                     struct request *req, struct str name, struct str template_topic,
+                                     int32_t queues);
 /* Whether a group's retry or dead-letter topic is there. If not it is made, and the kept request starts over. */
 bool front_has_topic(const struct front *f, struct pending *p, const char *name);
 /* The same for a consumer group (26 when it may not be created). */

@@ -12,12 +12,12 @@
 
 #define KEY "detachedAt" /* Its value is the position at which the log of the last restore ended. */
 
-static bool is_owed(const struct front *f)
+static bool is_owed(const struct detachment *d)
 {
-    const struct override *o = state_override(f->state, STR(KEY));
+    const struct override *o = state_override(d->f->state, STR(KEY));
     int64_t position;
-    return f->detached_at > 0 &&
-           !(o && str_to_i64(str_of(o->value), &position) && (dl_pos_t)position >= f->detached_at);
+    return d->detached_at > 0 &&
+           !(o && str_to_i64(str_of(o->value), &position) && (dl_pos_t)position >= d->detached_at);
 }
 
 /* A replica that has joined the copy later knows of no restore, but it too applies the original's entries. */
@@ -28,23 +28,25 @@ static bool is_in_earlier_history(const struct front *f)
     return dl_epoch_of(state_place(f->state).term) < dl_epoch_of(node.core.term);
 }
 
-void detachment_update(const struct front *f)
+void detachment_update(const struct detachment *d)
 {
+    const struct front *f = d->f;
     bool is_set = state_override(f->state, STR(LIVE_NAMESERVERS)) != NULL;
-    live_settings_keep_nameservers(f->live_settings, is_set && (is_owed(f) || is_in_earlier_history(f)));
+    live_settings_keep_nameservers(d->live_settings, is_set && (is_owed(d) || is_in_earlier_history(f)));
 }
 
 /* After a failure, the next look proposes it again. */
 static void on_decided(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)err, (void)e, (void)r;
-    ((struct front *)ctx)->is_detaching = false;
+    ((struct detachment *)ctx)->is_detaching = false;
 }
 
-void detachment_look(struct front *f)
+void detachment_look(struct detachment *d)
 {
-    detachment_update(f);
-    if (!is_owed(f) || f->is_detaching || !gate_role(f->gate)->serving ||
+    const struct front *f = d->f;
+    detachment_update(d);
+    if (!is_owed(d) || d->is_detaching || !gate_role(f->gate)->serving ||
         state_level(f->state) < LEVEL_SEARCH)
         return;
     const struct override *inherited = state_override(f->state, STR(LIVE_NAMESERVERS));
@@ -52,7 +54,7 @@ void detachment_look(struct front *f)
         LOG_WARN("the restored group drops a setting of updateBrokerConfig", "key=%s value=%s",
                  inherited->key, inherited->value);
     char position[OVERRIDE_TEXT_MAX + 1];
-    snprintf(position, sizeof position, "%" PRIu64, f->detached_at);
+    snprintf(position, sizeof position, "%" PRIu64, d->detached_at);
     Ledgermq__Command__Setting settings[] = {LEDGERMQ__COMMAND__SETTING__INIT,
                                              LEDGERMQ__COMMAND__SETTING__INIT};
     Ledgermq__Command__Setting *list[] = {&settings[0], &settings[1]};
@@ -62,6 +64,6 @@ void detachment_look(struct front *f)
     Ledgermq__Command__SettingsPut put = LEDGERMQ__COMMAND__SETTINGS_PUT__INIT;
     put.settings = list;
     put.n_settings = sizeof list / sizeof list[0];
-    f->is_detaching = true;
-    propose_command(f->proposals, CMD_SETTINGS_PUT, &put.base, on_decided, f);
+    d->is_detaching = true;
+    propose_command(f->proposals, CMD_SETTINGS_PUT, &put.base, on_decided, d);
 }

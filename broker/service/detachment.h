@@ -10,9 +10,16 @@
 
 #include "broker/context/context.h"
 
+struct detachment {
+    const struct front *f;
+    struct live_settings *live_settings;
+    dl_pos_t detached_at; /* The log of this replica's last restore ended here, or it is 0. */
+    bool is_detaching;
+};
+
 /* Decides whose namesrvAddr counts. Call it before the nameservers are first used, and when the overrides change. */
-void detachment_update(const struct front *f);
+void detachment_update(const struct detachment *d);
 /* Does the same, and on a leader proposes that entry if it is still owed. Call it every second. */
-void detachment_look(struct front *f);
+void detachment_look(struct detachment *d);
 
 #endif

@@ -108,7 +108,7 @@ static void on_changed(void *request, int err, const struct dl_entry *e, const s
 
 static void change_topic(const struct request *req, struct str name, const char *changes, bool order)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
         return;
@@ -138,7 +138,7 @@ static const char *type_change(struct str properties)
 bool first_use_prepare_send(const struct request *req, struct str topic, struct str type,
                             struct str properties)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!may_define(f, topic) || (type.len > 0 && !f->settings->grpc_auto_create_topic))
         return true;
     const struct topic *t = state_topic(f->state, topic);
@@ -154,7 +154,7 @@ bool first_use_prepare_send(const struct request *req, struct str topic, struct 
 
 static void propose_binding(const struct request *req, const struct group *group, struct str topic)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct bld change = bld_of(SIZE_MAX), config = bld_of(SIZE_MAX);
     bld_fmt(&change, "{\"attributes\":{\"" ATTR_LITE_BIND_TOPIC "\":\"%.*s\"}}", (int)topic.len, topic.p);
     struct json_doc *doc;
@@ -173,7 +173,7 @@ static void propose_binding(const struct request *req, const struct group *group
 
 bool first_use_bind_group(const struct request *req, const struct group *group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, FIELD_LITE_PARENT);
     if (!may_define(f, topic) || !f->settings->grpc_auto_create_topic)
         return true;

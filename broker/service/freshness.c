@@ -40,15 +40,16 @@ static void note_change(struct freshness *fr)
 
 void freshness_answer(struct request *req)
 {
-    const struct front *f = req->user;
+    struct freshness *freshness = req->user;
+    const struct front *f = req->context;
     if (!gate_can_read(f->gate) || !gate_is_current(f->gate)) {
         reply_code(&req->reply, RC_SERVICE_NOT_AVAILABLE, "this replica cannot be sure that it leads");
         return;
     }
     struct remoting_out out;
-    note_change(f->freshness);
+    note_change(freshness);
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
-    remoting_put_i64(&out, FIELD_INDEX, (int64_t)f->freshness->changed_at);
+    remoting_put_i64(&out, FIELD_INDEX, (int64_t)freshness->changed_at);
     struct dl_node_status status;
     dl_node_status(f->node, &status);
     remoting_put_i64(&out, FRESHNESS_LAST_INDEX, (int64_t)status.core.last);

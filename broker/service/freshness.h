@@ -15,7 +15,7 @@
 /* Every replica has one: a leader without access control must still answer followers that have it. It asks nobody
  * before freshness_watch. */
 struct freshness *freshness_new(const struct front *f);
-/* After front_stop, when the transport has called back for the last time. */
+/* After modules_stop, when the transport has called back for the last time. */
 void freshness_free(struct freshness *fr);
 /* Ask every period_ms from now on, and call on_news whenever freshness_sure_us has grown by an answer. */
 void freshness_watch(struct freshness *fr, uint32_t period_ms, void (*on_news)(void *arg), void *arg);

@@ -77,7 +77,7 @@ void level_look(struct front *f)
 
 bool level_require(const struct request *req, uint32_t level, const char *feature)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (state_level(f->state) >= level)
         return true;
     reply_code(&req->reply, RC_NOT_SUPPORTED,

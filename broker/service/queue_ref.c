@@ -6,7 +6,7 @@
 
 bool queue_ref_read(const struct request *req, struct queue_ref *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     *q = (struct queue_ref){.topic = remoting_str(req->cmd, "topic")};
     if (q->topic.len == 0 || remoting_i32(req->cmd, "queueId", &q->queue_id) != 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "topic or queueId is missing or no number");
@@ -32,7 +32,7 @@ static void on_loaded(void *arg, int err)
     if (err) {
         reply_code(&p->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR,
                    "the index cannot be read: %s",
-                   state_load_failure(((const struct front *)p->user)->state, err));
+                   state_load_failure(((const struct front *)p->context)->state, err));
         gate_end(p);
     } else {
         gate_again(p);
@@ -41,7 +41,7 @@ static void on_loaded(void *arg, int err)
 
 void queue_ref_load(const struct request *req, const struct queue_ref *q, uint64_t offset)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct pending *p = gate_keep(req);
     int rc = state_load_rows(f->state, q->topic, (uint32_t)q->queue_id, offset, on_loaded, p);
     if (rc)

@@ -33,6 +33,7 @@ struct drain_notice {
 
 struct replica_drain {
     const struct front *f;
+    struct peer_hints *peer_hints;
     bool is_on, must_hand_over;
     bool is_last_leader;   /* This replica leads, or has led and knows of no successor yet. */
     uint64_t replaced_ms;  /* When this replica last learned of its successor, or 0. */
@@ -118,7 +119,7 @@ static void tell_peers(const struct replica_drain *d)
 {
     char body[5] = {[4] = (char)d->is_on};
     put_be32(body, d->f->self);
-    peer_hints_send(d->f->peer_hints, DL_NOBODY, REPLICA_DRAINING, (struct str){body, sizeof body});
+    peer_hints_send(d->peer_hints, DL_NOBODY, REPLICA_DRAINING, (struct str){body, sizeof body});
 }
 
 void replica_drain_on_peer_down(struct replica_drain *d, dl_peer_t peer)
@@ -130,13 +131,14 @@ void replica_drain_on_peer_down(struct replica_drain *d, dl_peer_t peer)
 
 void replica_drain_receive(struct request *req)
 {
-    const struct front *f = req->user;
+    struct replica_drain *replica_drain = req->user;
+    const struct front *f = req->context;
     struct rd r = rd_of(req->cmd->body.p, req->cmd->body.len);
     dl_peer_t peer = rd_be32(&r);
     int slot = members_slot(f->members, peer);
-    replica_drain_on_peer_down(f->replica_drain, peer);
+    replica_drain_on_peer_down(replica_drain, peer);
     if (rd_u8(&r) && slot != MEMBERS_NO_SLOT)
-        f->replica_drain->notices[slot] = (struct drain_notice){peer, loop_now_ms(f->loop) + NOTICE_MS};
+        replica_drain->notices[slot] = (struct drain_notice){peer, loop_now_ms(f->loop) + NOTICE_MS};
     reply_ok(&req->reply);
 }
 
@@ -182,7 +184,7 @@ static void step(void *arg)
         d->must_hand_over = dl_node_transfer(f->node, DL_NOBODY) != 0;
     if (d->withdrawn_ms == 0 && !d->is_last_leader && loop_now_ms(f->loop) >= d->replaced_ms + STEP_MS) {
         d->withdrawn_ms = loop_now_ms(f->loop);
-        f->register_now(f->register_arg);
+        front_register_now(f);
     }
     timer_start(&d->step, STEP_MS);
 }
@@ -200,13 +202,14 @@ void replica_drain_set(struct replica_drain *d, bool is_on)
     if (is_on)
         return;
     d->withdrawn_ms = 0;
-    f->register_now(f->register_arg);
+    front_register_now(f);
 }
 
-struct replica_drain *replica_drain_new(const struct front *f)
+struct replica_drain *replica_drain_new(const struct front *f, struct peer_hints *peer_hints)
 {
     struct replica_drain *d = mem_new(1, sizeof *d);
     d->f = f;
+    d->peer_hints = peer_hints;
     timer_init(&d->step, f->loop, step, d);
     return d;
 }

@@ -10,9 +10,11 @@
 
 #include "broker/context/context.h"
 
+struct peer_hints;
+
 #define REPLICA_DRAIN_TEXT_MAX 128u
 
-struct replica_drain *replica_drain_new(const struct front *f);
+struct replica_drain *replica_drain_new(const struct front *f, struct peer_hints *peer_hints);
 void replica_drain_free(struct replica_drain *d);
 
 /* Begins or cancels the drain. The caller checks the quorum before it begins one. The call is idempotent. */

@@ -25,7 +25,7 @@ static void disconnect(struct route_lookup *lookup)
 
 static const char *source_address(const struct front *f)
 {
-    const char *nameserver = f->nameserver ? f->nameserver(f->register_arg) : NULL;
+    const char *nameserver = front_nameserver(f);
     return nameserver ? nameserver : f->address;
 }
 
@@ -57,7 +57,7 @@ static bool connect_to_source(struct route_lookup *lookup)
 
 static void ask(struct route_lookup *lookup, struct remoting_out *out, caller_fn done, void *arg)
 {
-    if (!connect_to_source(lookup)) {
+    if (lookup->f->stopped || !connect_to_source(lookup)) {
         done(arg, ERR_NOT_FOUND, NULL);
         return;
     }
@@ -97,11 +97,14 @@ struct route_lookup *route_lookup_new(const struct front *f)
     return lookup;
 }
 
+void route_lookup_stop(struct route_lookup *lookup)
+{
+    disconnect(lookup);
+    timer_stop(&lookup->watch);
+}
+
 void route_lookup_free(struct route_lookup *lookup)
 {
-    if (!lookup)
-        return;
-    disconnect(lookup);
     timer_release(&lookup->watch);
     free(lookup);
 }

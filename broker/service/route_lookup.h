@@ -12,6 +12,8 @@
 
 struct route_lookup *route_lookup_new(const struct front *f);
 /* Ends the open lookups with ERR_CLOSED. NULL is allowed. */
+void route_lookup_stop(struct route_lookup *lookup);
+/* Call it after route_lookup_stop. */
 void route_lookup_free(struct route_lookup *lookup);
 /* Calls `done` once with the response to GET_ROUTEINFO_BY_TOPIC, possibly before this returns. */
 void route_lookup_start(struct route_lookup *lookup, struct str topic, caller_fn done, void *arg);

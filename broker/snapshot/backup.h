@@ -43,6 +43,7 @@ struct backup_opts {
     struct worker *worker;
     const char *group;
     dl_peer_t self;
+    const struct conf *conf; /* the table behind `settings` */
 };
 
 struct backup {

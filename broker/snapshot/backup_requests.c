@@ -40,7 +40,7 @@ static int answer_named(struct backup *b, struct request *req, struct err *err)
     if (remoting_bool_or(req->cmd, "begin", false)) {
         uint32_t wait_ms = 0;
         int rc = read_wait(req->cmd, &wait_ms, err);
-        rc = rc != 0 ? rc : backup_begin_named(b, req->user, name, wait_ms, err);
+        rc = rc != 0 ? rc : backup_begin_named(b, req->context, name, wait_ms, err);
         if (rc != 0)
             return rc;
     }
@@ -59,10 +59,10 @@ static int answer_named(struct backup *b, struct request *req, struct err *err)
 /* ---- BACKUP_EXPORT ---- */
 
 /* The default of snapshotBytesPerSecond does not slow an export down. A value that the operator has set does. */
-static uint64_t export_rate(const struct front *f)
+static uint64_t export_rate(const struct backup *b)
 {
-    bool is_set = conf_given(f->conf, "snapshotBytesPerSecond").len > 0;
-    return is_set ? (uint64_t)f->settings->snapshot_bytes_per_s : 0;
+    bool is_set = conf_given(b->opts.conf, "snapshotBytesPerSecond").len > 0;
+    return is_set ? (uint64_t)b->opts.settings->snapshot_bytes_per_s : 0;
 }
 
 /* All pieces that are under way take at most half of what a connection may have unread. */
@@ -152,9 +152,9 @@ static int answer_export(struct backup *b, struct request *req, struct err *err)
         uint32_t wait_ms = 0;
         int rc = read_wait(req->cmd, &wait_ms, err);
         if (rc == 0 && remoting_bool_or(req->cmd, "pause", false))
-            rc = backup_begin_paused(b, req->user, &req->handle, wait_ms, export_rate(req->user), err);
+            rc = backup_begin_paused(b, req->context, &req->handle, wait_ms, export_rate(b), err);
         else if (rc == 0)
-            rc = backup_begin_export(b, req->user, &req->handle, wait_ms, export_rate(req->user), err);
+            rc = backup_begin_export(b, req->context, &req->handle, wait_ms, export_rate(b), err);
         if (rc != 0)
             return rc;
     }
@@ -181,9 +181,10 @@ static int answer_export(struct backup *b, struct request *req, struct err *err)
     return 0;
 }
 
-void backup_ask(void *arg, struct request *req)
+void handle_backup(struct request *req)
 {
+    struct backup *b = req->user;
     struct err err;
-    if ((req->cmd->code == BACKUP ? answer_named(arg, req, &err) : answer_export(arg, req, &err)) != 0)
+    if ((req->cmd->code == BACKUP ? answer_named(b, req, &err) : answer_export(b, req, &err)) != 0)
         reply_err(&req->reply, &err);
 }

@@ -7,7 +7,7 @@
 
 #include "broker/snapshot/backup.h"
 
-/* For struct front: `arg` is a struct backup. */
-void backup_ask(void *arg, struct request *req);
+/* The handler of both. req->user is the struct backup. */
+void handle_backup(struct request *req);
 
 #endif

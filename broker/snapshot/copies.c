@@ -44,7 +44,7 @@ void copies_open(struct copies *c, const struct copies_parts *p)
                                .bytes_per_s = (uint64_t)p->settings->snapshot_bytes_per_s};
     c->maker = maker_new(&maker);
     backup_init(&c->backup,
-                &(struct backup_opts){p->loop, p->settings, c->maker, c->worker, p->group, p->self});
+                &(struct backup_opts){p->loop, p->settings, c->maker, c->worker, p->group, p->self, p->conf});
     if (p->transport->fetch)
         open_for_replicas(c, p);
 }

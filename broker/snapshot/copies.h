@@ -19,6 +19,7 @@ struct copies {
 
 struct copies_parts {
     const struct settings *settings;
+    const struct conf *conf;
     const char *group, *state_dir;
     struct loop *loop;
     struct dl_store *store;

@@ -30,7 +30,7 @@ static void end_entry(struct append *a)
         return;
     if (a->stored > 0) {
         a->receipt.offset = a->offsets[a->stored - 1] + 1;
-        resends_record_receipt(a->request->user, &a->receipt);
+        resends_record_receipt(a->request->context, &a->receipt);
         reply_field(&a->request->reply, "stored", a->stored);
     } else {
         reply_code(&a->request->reply, RC_NOT_LEADER_FOR_QUEUE, "the queue takes no messages here now");
@@ -79,13 +79,14 @@ static struct buf *make_entry(const struct front *f, struct message m)
 
 void static_handle_append(struct request *req)
 {
-    const struct front *f = req->user;
+    struct statics *statics = req->user;
+    const struct front *f = statics->f;
     struct str left = req->cmd->body;
     struct receipt receipt;
     if (!resends_admit(req, &receipt))
         return;
     const char *why;
-    if (disk_space_is_short(f->disk_space, &why)) {
+    if (disk_space_is_short(statics->disk_space, &why)) {
         reply_code(&req->reply, RC_SYSTEM_BUSY, "the disk of broker group %s is full: %s",
                    f->settings->broker_name, why);
         return;

@@ -33,10 +33,10 @@ struct question {
     struct mark *silent;
 };
 
-static bool may_repeat(const struct request *req, const struct send_request *in,
+static bool may_repeat(struct statics *statics, const struct request *req, const struct send_request *in,
                        const struct logical_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!(q->topic->once || in->sys_flag & MESSAGE_ONCE) || in->reconsume_times > 0 || in->has_copies)
         return false;
     if (in->again || req->repeated || in->sys_flag & MESSAGE_AGAIN)
@@ -45,7 +45,7 @@ static bool may_repeat(const struct request *req, const struct send_request *in,
         return false;
     /* Other clients do not say when they repeat, and asking for ever would slow each send. */
     struct mark *mark =
-        marks_find(f->statics, MARK_MOVED, STR(""), q->topic, static_queue_last(q->chain)->queue_id);
+        marks_find(statics, MARK_MOVED, STR(""), q->topic, static_queue_last(q->chain)->queue_id);
     if (mark->valid_until_ms == 0)
         mark->valid_until_ms = loop_now_ms(f->loop) + MOVED_MS;
     return loop_now_ms(f->loop) < mark->valid_until_ms;
@@ -111,7 +111,7 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *response)
 {
     struct question *question = arg;
     struct search *search = question->search;
-    const struct front *f = search->request->user;
+    const struct front *f = search->request->context;
     if (err != 0 || (response->code != RC_SUCCESS && response->code != RC_QUERY_NOT_FOUND)) {
         question->silent->valid_until_ms = loop_now_ms(f->loop) + SILENT_MS;
     } else if (response->code == RC_SUCCESS && !search->is_found) {
@@ -124,7 +124,7 @@ static void on_answer(void *arg, int err, const struct remoting_cmd *response)
 }
 
 /* Returns NULL if the piece's group is not to be asked, or is asked for a later piece. */
-static struct mark *mark_to_ask(const struct front *f, const struct logical_queue *q,
+static struct mark *mark_to_ask(struct statics *statics, const struct logical_queue *q,
                                 const struct static_piece *piece)
 {
     if (piece->is_gone)
@@ -132,26 +132,26 @@ static struct mark *mark_to_ask(const struct front *f, const struct logical_queu
     for (const struct static_piece *later = piece + 1; later <= static_queue_last(q->chain); later++)
         if (!later->is_gone && strcmp(later->broker, piece->broker) == 0)
             return NULL;
-    struct mark *silent = marks_find(f->statics, MARK_SILENT, str_of(piece->broker), q->topic, 0);
-    return loop_now_ms(f->loop) < silent->valid_until_ms ? NULL : silent;
+    struct mark *silent = marks_find(statics, MARK_SILENT, str_of(piece->broker), q->topic, 0);
+    return loop_now_ms(statics->f->loop) < silent->valid_until_ms ? NULL : silent;
 }
 
-bool deduplication_holds_send(const struct request *req, const struct send_request *in,
-                              const struct logical_queue *q)
+bool deduplication_holds_send(struct statics *statics, const struct request *req,
+                              const struct send_request *in, const struct logical_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct pending *p = req->kept;
     ENSURE(static_queue_is_owned(q->chain));
-    if (p->asked_earlier || !may_repeat(req, in, q))
+    if (p->asked_earlier || !may_repeat(statics, req, in, q))
         return false;
     if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(p);
         return true;
     }
-    struct buf *messages = pack_messages(req->user, in, q);
+    struct buf *messages = pack_messages(req->context, in, q);
     struct search *search = NULL;
     for (uint32_t i = 0; messages && i + 1 < q->chain->count; i++) {
-        struct mark *silent = mark_to_ask(f, q, &q->chain->pieces[i]);
+        struct mark *silent = mark_to_ask(statics, q, &q->chain->pieces[i]);
         if (!silent)
             continue;
         if (!search)
@@ -160,7 +160,7 @@ bool deduplication_holds_send(const struct request *req, const struct send_reque
         remoting_request(&out, REMOTING_BINARY, STATIC_FIND_REPEAT, 0, false);
         search->open_calls++;
         silent->open_calls++;
-        links_call_sealed(f->statics->links, q->chain->pieces[i].broker, &out, buf_str(messages), ANSWER_MS,
+        links_call_sealed(statics->links, q->chain->pieces[i].broker, &out, buf_str(messages), ANSWER_MS,
                           on_answer, mem_copy(&(struct question){search, silent}, sizeof(struct question)));
     }
     buf_unref(messages);
@@ -212,7 +212,7 @@ static struct buf *list_ids(const struct front *f, struct str topic, const struc
 static void reply_first(const struct request *req, const struct topic *t, const struct message *m,
                         const struct state_result *first, uint32_t count)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct buf *ids = list_ids(f, m->topic, first, count);
     struct known_properties known;
     known_properties_read(&known, m->properties);
@@ -237,7 +237,7 @@ static void reply_first(const struct request *req, const struct topic *t, const 
 
 void static_handle_find_repeat(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct message m;
     struct state_result first;
     uint32_t count = count_messages(req->cmd->body, &m);

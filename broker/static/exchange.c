@@ -22,6 +22,7 @@
 
 struct exchange {
     const struct front *f;
+    struct statics *statics;
     char topic[TOPIC_NAME_MAX + 1];
     const struct static_mapping *wish;
     struct exchange_result result;
@@ -52,8 +53,9 @@ int64_t exchange_kept_minutes(const struct front *f, const struct topic *t)
     return reserve_kept_minutes(t->reserve_minutes, t->is_compacted);
 }
 
-int exchange_find_obstacle(const struct front *f, struct str topic, struct err *err)
+int exchange_find_obstacle(struct statics *statics, struct str topic, struct err *err)
 {
+    const struct front *f = statics->f;
     const struct topic *t = state_topic(f->state, topic);
     const char *why;
     if (state_level(f->state) < LEVEL_STATIC)
@@ -63,7 +65,7 @@ int exchange_find_obstacle(const struct front *f, struct str topic, struct err *
         return err_set(err, ERR_BUSY, "its migration from RocketMQ is not committed");
     if (retirement_read(f->state).phase != RETIREMENT_ACTIVE)
         return err_set(err, ERR_NO_PERMISSION, "it is retired, or being retired");
-    if (disk_space_is_short(f->disk_space, &why))
+    if (disk_space_is_short(statics->disk_space, &why))
         return err_set(err, ERR_NO_SPACE, "its disk is full: %s", why);
     if (!(f->settings->broker_permission & 2) || (t && !(t->perm & 2)))
         return err_set(err, ERR_NO_PERMISSION,
@@ -133,11 +135,11 @@ static const struct catalogue_member *find_member(const struct front *f, const c
 }
 
 /* Returns 0 if the last pull has brought all records of this member, and ERR_NO_ROUTE if it did not answer. */
-static int last_pull(const struct front *f, const char *broker)
+static int last_pull(struct statics *statics, const char *broker)
 {
-    if (!find_member(f, broker) || membership_obstacle(f))
+    if (!find_member(statics->f, broker) || membership_obstacle(statics->f))
         return ERR_UNSUPPORTED;
-    const struct peer_status *peer = peers_status(cluster_peers(f->cluster), broker);
+    const struct peer_status *peer = peers_status(cluster_peers(statics->cluster), broker);
     return peer && peer->failure.code != ERR_FOREIGN ? peer->failure.code : ERR_NO_ROUTE;
 }
 
@@ -244,7 +246,8 @@ static bool is_complete(const struct exchange *s)
         if (r->answers[i].is_missing)
             return false;
     for (uint32_t i = 0; c && s->verifies && i < c->member_count; i++)
-        if (strcmp(c->members[i].name, c->self) != 0 && last_pull(s->f, c->members[i].name) == ERR_NO_ROUTE)
+        if (strcmp(c->members[i].name, c->self) != 0 &&
+            last_pull(s->statics, c->members[i].name) == ERR_NO_ROUTE)
             return false;
     return r->has_list && r->conflict.code == 0;
 }
@@ -252,7 +255,7 @@ static bool is_complete(const struct exchange *s)
 static bool is_settled(const struct exchange *s)
 {
     for (uint32_t i = 0; i < s->result.answer_count; i++)
-        if (last_pull(s->f, s->result.answers[i].broker) != 0)
+        if (last_pull(s->statics, s->result.answers[i].broker) != 0)
             return false;
     return is_complete(s);
 }
@@ -337,7 +340,7 @@ static void add_group(void *arg, const char *broker)
             return;
     r->answers = mem_grow(r->answers, r->answer_count, &s->answer_cap, sizeof *r->answers);
     struct exchange_answer *a = &r->answers[r->answer_count++];
-    *a = (struct exchange_answer){.is_known = links_is_listed(s->f->statics->links, broker) ||
+    *a = (struct exchange_answer){.is_known = links_is_listed(s->statics->links, broker) ||
                                               find_member(s->f, broker)};
     ENSURE(str_copy(str_of(broker), a->broker, sizeof a->broker));
 }
@@ -345,10 +348,11 @@ static void add_group(void *arg, const char *broker)
 static void add_listed_group(void *arg, const char *broker)
 {
     struct exchange *s = arg;
-    const struct peer_status *peer = peers_status(cluster_peers(s->f->cluster), broker);
+    const struct peer_status *peer = peers_status(cluster_peers(s->statics->cluster), broker);
     if (peer && peer->relation == RELATION_OTHER_CLUSTER)
         return;
-    if (s->wish || s->verifies || last_pull(s->f, broker) != 0 || is_recorded_as(s, broker, TOPIC_IS_STATIC))
+    if (s->wish || s->verifies || last_pull(s->statics, broker) != 0 ||
+        is_recorded_as(s, broker, TOPIC_IS_STATIC))
         add_group(s, broker);
 }
 
@@ -388,7 +392,7 @@ static void add_groups_of(struct exchange *s, const struct static_mapping *m, bo
     for (uint32_t id = 0; id < m->queue_count; id++)
         for (uint32_t i = 0; i < m->queues[id].count; i++) {
             const struct static_piece *p = &m->queues[id].pieces[i];
-            if (!p->is_gone && (links_is_listed(s->f->statics->links, p->broker) ||
+            if (!p->is_gone && (links_is_listed(s->statics->links, p->broker) ||
                                 (!only_listed && !is_given_up(s, p->broker))))
                 add_group(s, p->broker);
         }
@@ -407,8 +411,8 @@ static void ask(struct exchange *s, const struct topic *t, uint32_t index)
     if (t)
         remoting_put_i64(&out, FIELD_CHANGED_MS, (int64_t)handover_history_changed_ms(s->f, t));
     s->open_calls++;
-    links_call_sealed(s->f->statics->links, broker, &out, body ? buf_str(body) : STR(""), CALL_MS,
-                      on_response, mem_copy(&(struct question){s, index}, sizeof(struct question)));
+    links_call_sealed(s->statics->links, broker, &out, body ? buf_str(body) : STR(""), CALL_MS, on_response,
+                      mem_copy(&(struct question){s, index}, sizeof(struct question)));
     buf_unref(body);
 }
 
@@ -438,7 +442,7 @@ static void on_list(void *arg, bool is_fresh)
     }
     const struct topic *t = own_topic(s);
     s->result.has_list = is_fresh;
-    links_visit_cluster(s->f->statics->links, add_listed_group, s);
+    links_visit_cluster(s->statics->links, add_listed_group, s);
     if (s->wish)
         add_groups_of(s, s->wish, true);
     if (t) {
@@ -451,7 +455,7 @@ static void on_list(void *arg, bool is_fresh)
     add_absent_members(s);
     if (t && s->verifies) {
         s->open_calls++;
-        route_lookup_absent(s->f->route_lookup, on_absent, s);
+        route_lookup_absent(s->statics->route_lookup, on_absent, s);
     }
     end_call(s);
 }
@@ -462,20 +466,26 @@ static void refresh_list(void *arg)
     if (s->f->stopped)
         finish(s);
     else
-        links_refresh(s->f->statics->links, s->wish || s->verifies ? 0 : LIST_AGE_MS, on_list, s);
+        links_refresh(s->statics->links, s->wish || s->verifies ? 0 : LIST_AGE_MS, on_list, s);
 }
 
-void exchange_start(const struct front *f, struct str topic, const struct static_mapping *wish,
+void exchange_start(struct statics *statics, struct str topic, const struct static_mapping *wish,
                     void (*done)(void *arg, struct exchange_result *result), void *arg)
 {
+    const struct front *f = statics->f;
     const struct topic *t = state_topic(f->state, topic);
     struct exchange *s = mem_new(1, sizeof *s);
-    *s = (struct exchange){
-        .f = f, .wish = wish, .open_calls = 1, .epoch = history_epoch(f), .done = done, .arg = arg};
+    *s = (struct exchange){.f = f,
+                           .statics = statics,
+                           .wish = wish,
+                           .open_calls = 1,
+                           .epoch = history_epoch(f),
+                           .done = done,
+                           .arg = arg};
     ENSURE(str_copy(topic, s->topic, sizeof s->topic));
     s->verifies = t && t->static_topic && !is_verified(f, t);
     if (s->verifies)
-        cluster_pull(f->cluster, refresh_list, s);
+        cluster_pull(statics->cluster, refresh_list, s);
     else
         refresh_list(s);
 }

@@ -13,6 +13,7 @@
 #include "proto/command.pb-c.h"
 
 struct front;
+struct statics;
 
 /* Fields of the response to STATIC_SYNC. Its body is the group's mapping, if it has the topic. */
 #define FIELD_OBSTACLE "obstacle" /* why it can take no queue */
@@ -44,7 +45,7 @@ struct exchange_result {
 
 /* Asks the groups that may have the topic. With a `wish`, or after a restore, it asks all members and listed groups.
  * `wish` is lent until `done`. That is called once, perhaps inside this call, and may change the result's mapping. */
-void exchange_start(const struct front *f, struct str topic, const struct static_mapping *wish,
+void exchange_start(struct statics *statics, struct str topic, const struct static_mapping *wish,
                     void (*done)(void *arg, struct exchange_result *result), void *arg);
 
 /* While this stays the same, a settled exchange need not be repeated. */
@@ -57,7 +58,7 @@ void exchange_set_history(const struct front *f, struct static_mapping *m);
 /* Returns for how long the topic's own policy keeps its messages on this group, or RESERVE_DEFAULT if none does. */
 int64_t exchange_kept_minutes(const struct front *f, const struct topic *t);
 /* Returns why this group can take no queue of the topic, or 0. */
-int exchange_find_obstacle(const struct front *f, struct str topic, struct err *err) MUSTCHECK;
+int exchange_find_obstacle(struct statics *statics, struct str topic, struct err *err) MUSTCHECK;
 /* Proposes `put` with this mapping. Requests wait until it is applied, so that none is refused because of its seals. */
 void exchange_propose(const struct front *f, Ledgermq__Command__StaticPut *put,
                       const struct static_mapping *mapping, proposed_fn done, void *ctx);

@@ -69,16 +69,16 @@ void forward_set_i64(struct remoting_out *out, const char *key, int64_t value)
     remoting_put_i64(out, key, value);
 }
 
-void forward_call(const struct pending *p, const char *broker, struct remoting_out *out, struct str body,
-                  uint32_t timeout_ms, caller_fn done, void *arg)
+void forward_call(struct statics *statics, const struct pending *p, const char *broker,
+                  struct remoting_out *out, struct str body, uint32_t timeout_ms, caller_fn done, void *arg)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     char signature[SIGNATURE_CHARS + 1], reader[CLIENT_ID_MAX + 1];
     clients_name(f->clients, p, reader);
     forward_set(out, FIELD_READER, str_of(reader));
     forward_set_i64(out, FIELD_ORIGIN, (int64_t)(p->origin != 0 ? p->origin : pending_client(p)));
     admission_sign_again(f->admission, p, out, body, signature);
-    links_call(f->statics->links, broker, out, body, timeout_ms, done, arg);
+    links_call(statics->links, broker, out, body, timeout_ms, done, arg);
 }
 
 /* ---- a whole request ---- */
@@ -115,7 +115,7 @@ static void on_response(void *arg, int err, const struct remoting_cmd *response)
 {
     struct forwarded *fw = arg;
     struct pending *p = fw->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (f->stopped || !(p->flags & ROW_LONG) || admission_allows_still(f->admission, p))
         forward_reply(p, fw->broker, err, response);
     gate_end(p);
@@ -124,7 +124,7 @@ static void on_response(void *arg, int err, const struct remoting_cmd *response)
 
 static bool finds_room(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct pending *p = req->kept;
     if (p->flags & ROW_LONG || !gate_is_full(f->gate, req->frame.len))
         return true;
@@ -132,7 +132,8 @@ static bool finds_room(const struct request *req)
     return false;
 }
 
-void forward_request(const struct request *req, const struct static_piece *to, struct remoting_out *out)
+void forward_request(struct statics *statics, const struct request *req, const struct static_piece *to,
+                     struct remoting_out *out)
 {
     if (!finds_room(req))
         return;
@@ -144,16 +145,14 @@ void forward_request(const struct request *req, const struct static_piece *to, s
     if (p->chain ==
         0) /* The sends of a chain go one at a time, because a refusal must stop those that follow. */
         gate_let_next_pass(p);
-    forward_call(p, to->broker, out, req->cmd->body, FORWARD_MS + (p->flags & ROW_LONG ? HOLD_LONGEST_MS : 0),
-                 on_response, fw);
+    forward_call(statics, p, to->broker, out, req->cmd->body,
+                 FORWARD_MS + (p->flags & ROW_LONG ? HOLD_LONGEST_MS : 0), on_response, fw);
 }
 
 /* ---- waiting ---- */
 
-void forward_wait(const struct request *req, const char *cause)
+void forward_wait(struct statics *st, const struct request *req, const char *cause)
 {
-    const struct front *f = req->user;
-    struct statics *st = f->statics;
     if (!finds_room(req))
         return;
     struct waiter *w = mem_new(1, sizeof *w);

@@ -13,6 +13,7 @@
 
 struct split {
     struct pending *request;
+    struct statics *statics;
     uint32_t open_calls;
     struct bld body;
     struct jw locked;
@@ -24,7 +25,7 @@ enum whereabouts { HERE, ELSEWHERE, ON_ITS_WAY };
 static enum whereabouts locate(const struct request *req, const struct json *queue,
                                const struct static_piece **owner)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *t = state_topic(f->state, json_get_str(queue, "topic"));
     const struct static_mapping *m = t && t->static_topic ? &t->static_topic->mapping : NULL;
     int64_t id = json_get_i64(queue, "queueId", -1), generation = json_get_i64(queue, FIELD_GENERATION, -1);
@@ -77,7 +78,7 @@ static const char *group_of(const struct front *f, const struct entry *e)
 static void send_part(const struct request *req, struct split *split, const struct json *root,
                       struct entry *entries, uint32_t count)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const char *broker = group_of(f, entries);
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
@@ -102,15 +103,16 @@ static void send_part(const struct request *req, struct split *split, const stru
     struct remoting_out out;
     forward_begin(&out, req->cmd);
     split->open_calls++;
-    forward_call(split->request, broker, &out, buf_str(text), PART_MS, on_part, split);
+    forward_call(split->statics, split->request, broker, &out, buf_str(text), PART_MS, on_part, split);
     buf_unref(text);
 }
 
-static void split_request(const struct request *req, const struct json *root, struct entry *entries,
-                          uint32_t count)
+static void split_request(struct statics *statics, const struct request *req, const struct json *root,
+                          struct entry *entries, uint32_t count)
 {
     struct split *split = mem_new(1, sizeof *split);
     split->request = gate_keep(req);
+    split->statics = statics;
     split->open_calls = 1;
     split->body = bld_of(FRONT_BODY_MAX);
     split->locked = jw_of(&split->body);
@@ -125,9 +127,9 @@ static void split_request(const struct request *req, const struct json *root, st
     end_call(split);
 }
 
-static bool serve(const struct request *req, const struct json *root, uint32_t count)
+static bool serve(struct statics *statics, const struct request *req, const struct json *root, uint32_t count)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct entry *entries = mem_new(count, sizeof *entries), *e = entries;
     enum whereabouts farthest = HERE;
     for (const struct json *queue = json_first(root, "mqSet"); queue; queue = queue->next, e++) {
@@ -137,22 +139,22 @@ static bool serve(const struct request *req, const struct json *root, uint32_t c
         farthest = where > farthest ? where : farthest;
     }
     if (farthest == ON_ITS_WAY)
-        forward_wait(req, "a queue of a static topic has not been handed over to it");
+        forward_wait(statics, req, "a queue of a static topic has not been handed over to it");
     else if (farthest == ELSEWHERE && gate_is_full(f->gate, req->frame.len))
         gate_refuse_full(req->kept);
     else if (farthest == ELSEWHERE)
-        split_request(req, root, entries, count);
+        split_request(statics, req, root, entries, count);
     free(entries);
     return farthest != HERE;
 }
 
-bool static_serves_locks(struct request *req)
+bool static_serves_locks(struct statics *statics, struct request *req)
 {
     struct json_doc *doc;
     if (is_ordinary(req) || json_parse(req->cmd->body, QUEUE_SET_NODES_MAX, &doc, NULL) != 0)
         return false;
     uint32_t count = json_count(json_get(json_root(doc), "mqSet"));
-    bool is_served = count > 0 && count <= QUEUE_SET_MAX && serve(req, json_root(doc), count);
+    bool is_served = count > 0 && count <= QUEUE_SET_MAX && serve(statics, req, json_root(doc), count);
     json_free(doc);
     return is_served;
 }

@@ -36,7 +36,7 @@ void marks_on_tick(struct statics *st)
     HASH_ITER(hh, st->marks, mark, next) {
         if (mark->needs_wake) {
             mark->needs_wake = false;
-            st->on_progress(st->f, mark->topic_uid);
+            st->f->raise(st->f, &(struct front_event){EVENT_STATIC_PROGRESS, .topic_uid = mark->topic_uid});
         } else if (mark->open_calls == 0 && now_ms > mark->used_ms + KEPT_MS) {
             ENSURE(st->marks && (mark == st->marks) == !mark->hh.prev);
             HASH_DEL(st->marks, mark);

@@ -23,6 +23,7 @@
 
 struct chain_walk {
     struct pending *request;
+    struct statics *statics;
     struct remoting_cmd cmd; /* the client's */
     int64_t asked;           /* the offset to commit, or the time to search for */
     int64_t result;          /* It is negative while there is none. */
@@ -90,7 +91,7 @@ static void on_noted(void *ctx, int err, const struct dl_entry *e, const struct 
 /* All pieces have answered. After a commit, the open piece's note must say whether that has reached it. */
 static void finish_walk(struct chain_walk *walk)
 {
-    const struct front *f = walk->request->user;
+    const struct front *f = walk->request->context;
     const struct static_piece *open = &walk->pieces[walk->count - 1];
     const struct topic *t = f->stopped ? NULL : state_topic(f->state, remoting_str(&walk->cmd, "topic"));
     char group[GROUP_NAME_MAX + 1];
@@ -189,7 +190,7 @@ static void visit(struct chain_walk *walk)
     put_physical(&out, &walk->cmd, piece);
     if (piece->length == STATIC_UNKNOWN) {
         out.code = GET_MAX_OFFSET;
-        forward_call(walk->request, piece->broker, &out, STR(""), CALL_MS, on_length, walk);
+        forward_call(walk->statics, walk->request, piece->broker, &out, STR(""), CALL_MS, on_length, walk);
         return;
     }
     if (walk->cmd.code == UPDATE_CONSUMER_OFFSET) {
@@ -203,12 +204,13 @@ static void visit(struct chain_walk *walk)
         forward_remove(&out, "boundaryType");
         forward_set_i64(&out, "timestamp", MIN(walk->asked, INT64_MAX - 1) + 1);
     }
-    forward_call(walk->request, piece->broker, &out, STR(""), CALL_MS, on_answer, walk);
+    forward_call(walk->statics, walk->request, piece->broker, &out, STR(""), CALL_MS, on_answer, walk);
 }
 
-static void start_walk(const struct request *req, const struct logical_queue *q, int64_t asked)
+static void start_walk(struct statics *statics, const struct request *req, const struct logical_queue *q,
+                       int64_t asked)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
         return;
@@ -220,6 +222,7 @@ static void start_walk(const struct request *req, const struct logical_queue *q,
     bool needs_lengths =
         req->cmd->code == SEARCH_OFFSET_BY_TIMESTAMP || req->cmd->code == UPDATE_CONSUMER_OFFSET;
     walk->request = gate_keep(req);
+    walk->statics = statics;
     walk->asked = asked;
     walk->result = -1;
     const struct reset_mark *mark =
@@ -259,12 +262,12 @@ static void on_finished(void *arg, int err, const struct remoting_cmd *response)
 }
 
 /* Returns NULL unless the piece is still on RocketMQ's broker, which alone knows its length. */
-static struct mark *length_mark(const struct front *f, const struct topic *t,
+static struct mark *length_mark(struct statics *statics, const struct topic *t,
                                 const struct static_piece *piece)
 {
     if (piece->is_gone || piece->is_local || piece->length != STATIC_UNKNOWN)
         return NULL;
-    struct mark *mark = marks_find(f->statics, MARK_LENGTH, str_of(piece->broker), t, piece->queue_id);
+    struct mark *mark = marks_find(statics, MARK_LENGTH, str_of(piece->broker), t, piece->queue_id);
     if (mark->valid_until_ms == 0)
         mark->length = STATIC_UNKNOWN;
     return mark;
@@ -286,21 +289,21 @@ static void on_foreign_length(void *arg, int err, const struct remoting_cmd *res
 }
 
 /* Returns true if it has taken over a commit, which starts over when a piece's group has been asked for its length. */
-static bool asks_for_length(const struct request *req, const struct logical_queue *q)
+static bool asks_for_length(struct statics *statics, const struct request *req, const struct logical_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     for (const struct static_piece *piece = q->chain->pieces; piece < static_queue_last(q->chain); piece++) {
-        struct mark *mark = length_mark(f, q->topic, piece);
+        struct mark *mark = length_mark(statics, q->topic, piece);
         if (!mark || mark->length >= 0 || loop_now_ms(f->loop) < mark->valid_until_ms ||
-            !links_is_listed(f->statics->links, piece->broker))
+            !links_is_listed(statics->links, piece->broker))
             continue;
-        struct length_query query = {gate_keep(req), mark};
+        struct length_query query = {.request = gate_keep(req), .mark = mark};
         struct remoting_out out;
         put_physical(&out, req->cmd, piece);
         out.code = GET_MAX_OFFSET;
         mark->valid_until_ms = loop_now_ms(f->loop) + COMMITTED_MS;
         mark->open_calls++;
-        forward_call(query.request, piece->broker, &out, STR(""), CALL_MS, on_foreign_length,
+        forward_call(statics, query.request, piece->broker, &out, STR(""), CALL_MS, on_foreign_length,
                      mem_copy(&query, sizeof query));
         return true;
     }
@@ -309,7 +312,7 @@ static bool asks_for_length(const struct request *req, const struct logical_queu
 
 static bool is_stored_in_open_piece(const struct request *req, const struct logical_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint64_t offset;
     return state_offset(f->state, remoting_str(req->cmd, "consumerGroup"), str_of(q->topic->name),
                         static_queue_last(q->chain)->queue_id, &offset) == 0 &&
@@ -319,13 +322,13 @@ static bool is_stored_in_open_piece(const struct request *req, const struct logi
 /* Commits the ends of the earlier pieces, which otherwise would show a backlog for ever. Nobody waits for it. */
 static void finish_earlier_pieces(const struct request *req, const struct logical_queue *q, struct mark *mark)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (mark->open_calls > 0 || loop_now_ms(f->loop) < mark->valid_until_ms)
         return;
     mark->has_failed = false;
     mark->open_calls = 1;
     for (const struct static_piece *piece = q->chain->pieces; piece < static_queue_last(q->chain); piece++) {
-        const struct mark *foreign = length_mark(f, q->topic, piece);
+        const struct mark *foreign = length_mark(mark->statics, q->topic, piece);
         int64_t length = foreign ? foreign->length : sealed_length(f, q->topic, piece);
         mark->has_failed |= length < 0;
         if (piece->is_gone || length < 0)
@@ -337,7 +340,7 @@ static void finish_earlier_pieces(const struct request *req, const struct logica
             forward_set(&out, FIELD_IN_LATER_PIECE, STR("true"));
         forward_remove(&out, FIELD_FINISHED);
         mark->open_calls++;
-        forward_call(req->kept, piece->broker, &out, STR(""), CALL_MS, on_finished, mark);
+        forward_call(mark->statics, req->kept, piece->broker, &out, STR(""), CALL_MS, on_finished, mark);
     }
     end_call(mark);
 }
@@ -345,9 +348,10 @@ static void finish_earlier_pieces(const struct request *req, const struct logica
 /* ---- the request ---- */
 
 /* Returns true if the open piece alone can answer. */
-static bool is_local_matter(const struct request *req, const struct logical_queue *q, int64_t asked)
+static bool is_local_matter(struct statics *statics, const struct request *req, const struct logical_queue *q,
+                            int64_t asked)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct static_piece *last = static_queue_last(q->chain);
     struct str group = remoting_str(req->cmd, "consumerGroup");
     if (q->chain->count == 1 || req->cmd->code == GET_MAX_OFFSET)
@@ -360,7 +364,7 @@ static bool is_local_matter(const struct request *req, const struct logical_queu
         return false;
     if (asked < 0 || !group_name_ok(group)) /* The handler ignores or refuses it. */
         return true;
-    struct mark *mark = marks_find(f->statics, MARK_COMMITTED, group, q->topic, last->queue_id);
+    struct mark *mark = marks_find(statics, MARK_COMMITTED, group, q->topic, last->queue_id);
     if (asked <= last->first_offset) {
         mark->valid_until_ms = 0;
         mark->has_failed = true;
@@ -371,9 +375,10 @@ static bool is_local_matter(const struct request *req, const struct logical_queu
 }
 
 /* An idle consumer commits the first offset of the open piece again and again. */
-static bool is_committed(const struct request *req, const struct logical_queue *q, int64_t asked)
+static bool is_committed(struct statics *statics, const struct request *req, const struct logical_queue *q,
+                         int64_t asked)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct static_piece *last = static_queue_last(q->chain);
     struct str group = remoting_str(req->cmd, "consumerGroup");
     uint64_t offset;
@@ -381,13 +386,13 @@ static bool is_committed(const struct request *req, const struct logical_queue *
            state_passed_earlier_pieces(f->state, group, q->topic, last->queue_id) &&
            state_offset(f->state, group, str_of(q->topic->name), last->queue_id, &offset) == 0 &&
            offset == 0 &&
-           gather_offset(f->gather, group, str_of(q->topic->name), last->queue_id, &offset) == 0 &&
+           gather_offset(statics->gather, group, str_of(q->topic->name), last->queue_id, &offset) == 0 &&
            offset == 0;
 }
 
-bool static_serves_offset(struct request *req)
+bool static_serves_offset(struct statics *statics, struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (is_ordinary(req))
         return false;
     const struct topic *t = state_topic(f->state, remoting_str(req->cmd, "topic"));
@@ -401,20 +406,20 @@ bool static_serves_offset(struct request *req)
             adopt_reader(req);
         return is_refused;
     }
-    enum resolved resolved = resolve_queue(req, t, remoting_i64_or(req->cmd, "queueId", -1), &q);
+    enum resolved resolved = resolve_queue(statics, req, t, remoting_i64_or(req->cmd, "queueId", -1), &q);
     if (resolved != RESOLVED_LOGICAL)
         return resolved == RESOLVED_TAKEN_OVER;
-    if (!is_served_here(req, &q))
+    if (!is_served_here(statics, req, &q))
         return true;
     int64_t asked = remoting_i64_or(req->cmd, commits ? "commitOffset" : "timestamp", -1);
-    if (commits && is_committed(req, &q, asked)) {
+    if (commits && is_committed(statics, req, &q, asked)) {
         reply_ok(&req->reply);
         return true;
     }
-    if (commits && asked > static_queue_last(q.chain)->first_offset && asks_for_length(req, &q))
+    if (commits && asked > static_queue_last(q.chain)->first_offset && asks_for_length(statics, req, &q))
         return true;
-    if (!is_local_matter(req, &q, asked)) {
-        start_walk(req, &q, asked);
+    if (!is_local_matter(statics, req, &q, asked)) {
+        start_walk(statics, req, &q, asked);
         return true;
     }
     use_piece(req, &q, static_queue_last(q.chain));

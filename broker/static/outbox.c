@@ -48,7 +48,8 @@ struct probe {
 struct commit {
     LIST_ENTRY(commit) link;
     struct pending *request; /* It is NULL once it has been answered. */
-    uint64_t client;         /* see pending_client */
+    struct statics *statics;
+    uint64_t client; /* see pending_client */
     uint32_t topic_uid, logical_id;
     uint32_t lane;
     uint64_t offset; /* It is UINT64_MAX until the entry is applied. */
@@ -57,6 +58,7 @@ struct commit {
 
 struct outbox {
     const struct front *f;
+    struct statics *statics;
     LIST_HEAD(, commit) commits;
     struct timer timer;
     uint64_t probe_ms;
@@ -81,8 +83,8 @@ static void advance(struct lane *lane, uint64_t offset)
 {
     const struct front *f = lane->outbox->f;
     if (f->stopped || !gate_can_write(f->gate) ||
-        gather_commit(f->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), lane->queue_id, offset, on_committed,
-                      lane) != 0)
+        gather_commit(lane->outbox->statics->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), lane->queue_id,
+                      offset, on_committed, lane) != 0)
         rest(lane, true);
 }
 
@@ -131,8 +133,8 @@ static void follow_news(struct lane *lane, uint64_t min, uint64_t offset)
                  "group=%s messages=%" PRIu64 " expired=%" PRIu64, lane->news.id.peer, offset - first,
                  first - wanted);
     lane->is_busy = true;
-    if (gather_commit(f->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), lane->queue_id, first, on_rewound,
-                      lane) != 0)
+    if (gather_commit(lane->outbox->statics->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), lane->queue_id,
+                      first, on_rewound, lane) != 0)
         rest(lane, true);
 }
 
@@ -158,12 +160,12 @@ static void probe_owners(void *arg, bool is_fresh)
     const struct front *f = o->f;
     (void)is_fresh;
     for (const struct receipt *r = NULL; !f->stopped && (r = state_receipt_after(f->state, r));) {
-        if (!is_worth_probing(f, r) || !links_is_listed(f->statics->links, r->id.peer))
+        if (!is_worth_probing(f, r) || !links_is_listed(o->statics->links, r->id.peer))
             continue;
         struct probe probe = {&o->lanes[r->id.lane], r->id};
         struct remoting_out out;
         resends_begin_request(f, &r->id, &out);
-        links_call_sealed(f->statics->links, r->id.peer, &out, STR(""), CALL_MS, on_probed,
+        links_call_sealed(o->statics->links, r->id.peer, &out, STR(""), CALL_MS, on_probed,
                           mem_copy(&probe, sizeof probe));
     }
 }
@@ -178,7 +180,7 @@ static void probe_if_due(struct outbox *o)
     while (r && !is_worth_probing(f, r))
         r = state_receipt_after(f->state, r);
     if (r)
-        links_refresh(f->statics->links, PROBE_MS, probe_owners, o);
+        links_refresh(o->statics->links, PROBE_MS, probe_owners, o);
 }
 
 /* ---- forwarding ---- */
@@ -237,8 +239,8 @@ static void forward_batch(struct lane *lane, const struct crop *crop)
     struct remoting_out out;
     ENSURE(receipt_id_make(&lane->to, true, str_of(owner), lane->queue_id));
     resends_begin_request(f, &lane->to, &out);
-    links_call_sealed(f->statics->links, owner, &out, (struct str){(const char *)crop->body->data, at},
-                      APPEND_MS, on_appended, lane);
+    links_call_sealed(lane->outbox->statics->links, owner, &out,
+                      (struct str){(const char *)crop->body->data, at}, APPEND_MS, on_appended, lane);
 }
 
 static void on_rows_loaded(void *arg, int err)
@@ -270,7 +272,8 @@ static void serve_lane(struct lane *lane, const struct topic *t)
     if (lane->is_busy || loop_now_ms(f->loop) < lane->retry_ms ||
         state_queue_bounds(f->state, STR(TOPIC_OUTBOX), lane->queue_id, &min, &max) != 0)
         return;
-    if (gather_offset(f->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), lane->queue_id, &offset) != 0 ||
+    if (gather_offset(lane->outbox->statics->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), lane->queue_id,
+                      &offset) != 0 ||
         offset < min)
         offset = min;
     if (lane->has_news) {
@@ -280,15 +283,16 @@ static void serve_lane(struct lane *lane, const struct topic *t)
     if (offset >= max)
         return;
     lane->is_busy = true;
-    harvest_start(f, &(struct harvest_order){.group = STR(OUTBOX_GROUP),
-                                             .topic = STR(TOPIC_OUTBOX),
-                                             .topic_uid = t->uid,
-                                             .queue_id = lane->queue_id,
-                                             .from = offset,
-                                             .end = max,
-                                             .count_max = BATCH_MAX,
-                                             .done = on_read,
-                                             .arg = lane});
+    harvest_start(f, lane->outbox->statics->group_progress,
+                  &(struct harvest_order){.group = STR(OUTBOX_GROUP),
+                                          .topic = STR(TOPIC_OUTBOX),
+                                          .topic_uid = t->uid,
+                                          .queue_id = lane->queue_id,
+                                          .from = offset,
+                                          .end = max,
+                                          .count_max = BATCH_MAX,
+                                          .done = on_read,
+                                          .arg = lane});
 }
 
 /* ---- commits that wait for their messages ---- */
@@ -309,7 +313,7 @@ static void answer_commits(struct outbox *o)
             continue;
         bool is_over =
             f->stopped || !gate_can_write(f->gate) ||
-            (gather_offset(f->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), c->lane, &passed) == 0 &&
+            (gather_offset(o->statics->gather, STR(OUTBOX_GROUP), STR(TOPIC_OUTBOX), c->lane, &passed) == 0 &&
              passed > c->offset);
         if (c->request && (is_over || loop_now_ms(f->loop) >= c->until_ms)) {
             reply_ok(&c->request->reply);
@@ -325,7 +329,7 @@ static void on_ended(void *ctx, int err, const struct dl_entry *e, const struct 
 {
     struct commit *c = ctx;
     struct pending *p = c->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     (void)e;
     if (err == ERR_NOT_LEADER || err == ERR_LOST) {
         gate_again(p);
@@ -337,33 +341,34 @@ static void on_ended(void *ctx, int err, const struct dl_entry *e, const struct 
     } else {
         c->offset = r->queue_offset;
         c->until_ms = loop_now_ms(f->loop) + COMMIT_MS;
-        outbox_wake(f->statics->outbox);
+        outbox_wake(c->statics->outbox);
         return;
     }
     commit_free(c);
 }
 
-void static_commit_elsewhere(struct pending *p, const struct message *m, struct buf *entry)
+void static_commit_elsewhere(struct statics *statics, struct pending *p, const struct message *m,
+                             struct buf *entry)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct message real = *m;
     ENSURE(unpark_message(&real));
     struct commit *c = mem_new(1, sizeof *c);
     *c = (struct commit){.request = p,
+                         .statics = statics,
                          .client = pending_client(p),
                          .topic_uid = state_topic(f->state, real.topic)->uid,
                          .logical_id = (uint32_t)real.queue_id,
                          .lane = (uint32_t)m->queue_id,
                          .offset = UINT64_MAX};
-    LIST_INSERT_HEAD(&f->statics->outbox->commits, c, link);
+    LIST_INSERT_HEAD(&statics->outbox->commits, c, link);
     gate_let_next_pass(p);
     propose_buf(f->proposals, CMD_HALF_END, entry, on_ended, c);
 }
 
-bool outbox_precedes(const struct pending *p, const struct logical_queue *q)
+bool outbox_precedes(struct statics *statics, const struct pending *p, const struct logical_queue *q)
 {
-    const struct front *f = p->user;
-    for (const struct commit *c = LIST_FIRST(&f->statics->outbox->commits); c; c = LIST_NEXT(c, link))
+    for (const struct commit *c = LIST_FIRST(&statics->outbox->commits); c; c = LIST_NEXT(c, link))
         if (c->client == pending_client(p) && c->topic_uid == q->topic->uid && c->logical_id == q->id)
             return true;
     return false;
@@ -393,10 +398,11 @@ void outbox_wake(struct outbox *o)
         timer_start(&o->timer, 0);
 }
 
-struct outbox *outbox_new(const struct front *f)
+struct outbox *outbox_new(const struct front *f, struct statics *statics)
 {
     struct outbox *o = mem_new(1, sizeof *o);
     o->f = f;
+    o->statics = statics;
     timer_init(&o->timer, f->loop, on_timer, o);
     for (uint32_t i = 0; i < OUTBOX_QUEUES; i++) {
         o->lanes[i].outbox = o;

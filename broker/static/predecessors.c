@@ -27,7 +27,7 @@ void static_handle_backlog(struct request *req)
     struct queue_ref q;
     if (queue_ref_read(req, &q))
         reply_field(&req->reply, "backlog",
-                    (int64_t)backlog(req->user, remoting_str(req->cmd, "consumerGroup"), q.topic,
+                    (int64_t)backlog(req->context, remoting_str(req->cmd, "consumerGroup"), q.topic,
                                      (uint32_t)q.queue_id));
 }
 
@@ -74,12 +74,12 @@ static void ask(struct mark *mark, struct str group, const struct topic *t, cons
     end_call(mark);
 }
 
-bool static_holds_back(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id)
+bool static_holds_back(struct statics *statics, struct str group, const struct topic *t, uint32_t queue_id)
 {
     if (!static_has_earlier_pieces(t, queue_id))
         return false;
-    struct mark *mark = marks_find(f->statics, MARK_CONSUMED, group, t, queue_id);
-    uint64_t now_ms = loop_now_ms(f->loop);
+    struct mark *mark = marks_find(statics, MARK_CONSUMED, group, t, queue_id);
+    uint64_t now_ms = loop_now_ms(statics->f->loop);
     if (now_ms >= mark->valid_until_ms && mark->open_calls == 0 && now_ms >= mark->retry_ms)
         ask(mark, group, t, &t->static_topic->slots[queue_id]);
     if (now_ms < mark->valid_until_ms)

@@ -26,7 +26,16 @@
 
 struct statics {
     const struct front *f;
-    void (*on_progress)(const struct front *f, uint32_t topic_uid);
+    struct disk_space_watch *disk_space;
+    struct cluster *cluster;
+    struct route_lookup *route_lookup;
+    struct gather *gather;
+    struct member_copies *member_copies;
+    struct guard *guard;
+    struct rewind *rewind;
+    struct rng *rng;
+    struct reader_tracker *reader_tracker;
+    const struct group_progress *group_progress;
     struct links *links;
     struct outbox *outbox;
     struct timer tick, retry;
@@ -63,7 +72,7 @@ enum resolved { RESOLVED_PHYSICAL, RESOLVED_LOGICAL, RESOLVED_TAKEN_OVER };
 /* Returns true if no request can concern a static topic, which is cheap to find out. */
 static inline bool is_ordinary(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     ((struct pending *)req->kept)->logical.is_set = false;
     return state_static_count(f->state) == 0 && !(req->cmd->flag & REMOTING_FORWARDED);
 }
@@ -73,10 +82,10 @@ void refuse_old_client(const struct request *req, const struct topic *t);
 /* Lets a forwarded request count as its client's, because rewind.h and the statistics tell readers by their ids. */
 void adopt_reader(const struct request *req);
 /* Finds a logical queue. The topic may be NULL. */
-enum resolved resolve_queue(const struct request *req, const struct topic *t, int64_t id,
-                            struct logical_queue *out);
+enum resolved resolve_queue(struct statics *statics, const struct request *req, const struct topic *t,
+                            int64_t id, struct logical_queue *out);
 /* Returns true if the last piece is here and open. Otherwise the request has been forwarded, or waits. */
-bool is_served_here(const struct request *req, const struct logical_queue *q);
+bool is_served_here(struct statics *statics, const struct request *req, const struct logical_queue *q);
 /* Sets pending.logical. */
 void use_piece(const struct request *req, const struct logical_queue *q, const struct static_piece *piece);
 /* Returns the number of offsets in a piece that is not the last, or an upper bound. */
@@ -85,8 +94,8 @@ int64_t sealed_length(const struct front *f, const struct topic *t, const struct
 /* ---- deduplication.c ---- */
 
 /* Returns true if it has taken over a send, to ask whether an earlier piece has it. If none has, it starts over. */
-bool deduplication_holds_send(const struct request *req, const struct send_request *in,
-                              const struct logical_queue *q);
+bool deduplication_holds_send(struct statics *statics, const struct request *req,
+                              const struct send_request *in, const struct logical_queue *q);
 
 /* ---- forward.c ---- */
 
@@ -98,14 +107,15 @@ void forward_remove(struct remoting_out *out, const char *key);
 void forward_set(struct remoting_out *out, const char *key, struct str value);
 void forward_set_i64(struct remoting_out *out, const char *key, int64_t value);
 /* Sends a request in the name of the client of `p`; see links_call. `p` need not outlive this call. */
-void forward_call(const struct pending *p, const char *broker, struct remoting_out *out, struct str body,
-                  uint32_t timeout_ms, caller_fn done, void *arg);
+void forward_call(struct statics *statics, const struct pending *p, const char *broker,
+                  struct remoting_out *out, struct str body, uint32_t timeout_ms, caller_fn done, void *arg);
 /* Takes a request over: `out` goes to the group of the piece, and its response to the client. */
-void forward_request(const struct request *req, const struct static_piece *to, struct remoting_out *out);
+void forward_request(struct statics *statics, const struct request *req, const struct static_piece *to,
+                     struct remoting_out *out);
 /* Answers the client with another group's response, or with why there is none. */
 void forward_reply(struct pending *p, const char *broker, int err, const struct remoting_cmd *response);
 /* Takes a request over, and lets it start over soon. When its time is up, it is refused with `cause`, a static text. */
-void forward_wait(const struct request *req, const char *cause);
+void forward_wait(struct statics *st, const struct request *req, const char *cause);
 /* The function of statics.retry. */
 void forward_on_retry(void *statics);
 
@@ -141,10 +151,10 @@ void marks_free(struct statics *st);
 
 /* ---- outbox.c ---- */
 
-struct outbox *outbox_new(const struct front *f);
+struct outbox *outbox_new(const struct front *f, struct statics *statics);
 void outbox_wake(struct outbox *o);
 /* Returns true while a transaction that the client of `p` has committed for this queue is in the outbox. */
-bool outbox_precedes(const struct pending *p, const struct logical_queue *q);
+bool outbox_precedes(struct statics *statics, const struct pending *p, const struct logical_queue *q);
 /* Answers the commits that still wait. */
 void outbox_stop(struct outbox *o);
 void outbox_free(struct outbox *o);
@@ -152,16 +162,18 @@ void outbox_free(struct outbox *o);
 /* ---- resets.c ---- */
 
 /* Returns true if it has taken over a pull for this local piece, because of an operator's reset. */
-bool resets_hold_pull(const struct request *req, const struct pull_order *o, const struct logical_queue *q,
-                      const struct static_piece *piece);
+bool resets_hold_pull(struct statics *statics, const struct request *req, const struct pull_order *o,
+                      const struct logical_queue *q, const struct static_piece *piece);
 
 /* ---- rewinds.c ---- */
 
 /* Returns the sealed piece that must judge a pull before `next` serves it, or NULL. */
-const struct static_piece *rewinds_find_piece(const struct request *req, const struct pull_order *o,
-                                              const struct logical_queue *q, const struct static_piece *next);
+const struct static_piece *rewinds_find_piece(struct statics *statics, const struct request *req,
+                                              const struct pull_order *o, const struct logical_queue *q,
+                                              const struct static_piece *next);
 /* Takes a pull over, and sends its copy to that piece's group. It starts over unless its consumer is sent back. */
-void rewinds_ask(const struct request *req, const struct static_piece *piece, struct remoting_out *pull);
+void rewinds_ask(struct statics *statics, const struct request *req, const struct static_piece *piece,
+                 struct remoting_out *pull);
 
 /* ---- update.c ---- */
 

@@ -68,17 +68,17 @@ static void on_physical_response(void *arg, int err, const struct remoting_cmd *
 }
 
 /* It neither waits nor commits. */
-static void pull_physically(const struct request *req, const struct pull_order *o,
+static void pull_physically(struct statics *statics, const struct request *req, const struct pull_order *o,
                             const struct static_piece *to, struct remoting_out *out, int64_t sys_flag)
 {
-    struct physical_pull pull = {gate_keep(req), *to, to[1].first_offset};
+    struct physical_pull pull = {.request = gate_keep(req), .piece = *to, .next_piece = to[1].first_offset};
     forward_remove(out, FIELD_GENERATION);
     forward_set(out, FIELD_LOGICAL, STR("false"));
     forward_set_i64(out, "queueId", to->queue_id);
     forward_set_i64(out, "queueOffset", MAX(o->offset, to->first_offset) - to->first_offset);
     forward_set_i64(out, "sysFlag", sys_flag & ~(int64_t)(PULL_COMMIT_OFFSET | PULL_SUSPEND));
     gate_let_next_pass(pull.request);
-    forward_call(pull.request, to->broker, out, STR(""), CALL_MS, on_physical_response,
+    forward_call(statics, pull.request, to->broker, out, STR(""), CALL_MS, on_physical_response,
                  mem_copy(&pull, sizeof pull));
 }
 
@@ -91,10 +91,10 @@ static void ignore_response(void *arg, int err, const struct remoting_cmd *respo
 
 /* Retention knows a broadcasting client's place only from its pulls, and none goes to the end of a sealed piece. So the
  * owner reports that place in its name. It does so repeatedly, because a place counts when it is seen again later. */
-static void report_passed_pieces(const struct request *req, const struct pull_order *o,
-                                 const struct logical_queue *q)
+static void report_passed_pieces(struct statics *statics, const struct request *req,
+                                 const struct pull_order *o, const struct logical_queue *q)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, o->group);
     const struct static_piece *last = static_queue_last(q->chain);
     char client[CLIENT_ID_MAX + 1], name[GROUP_NAME_MAX + sizeof client + 1];
@@ -102,7 +102,7 @@ static void report_passed_pieces(const struct request *req, const struct pull_or
         return;
     clients_name(f->clients, req->kept, client);
     snprintf(name, sizeof name, "%.*s %s", (int)o->group.len, o->group.p, client);
-    struct mark *mark = marks_find(f->statics, MARK_PASSED, str_of(name), q->topic, last->queue_id);
+    struct mark *mark = marks_find(statics, MARK_PASSED, str_of(name), q->topic, last->queue_id);
     if (loop_now_ms(f->loop) < mark->valid_until_ms)
         return;
     mark->valid_until_ms = loop_now_ms(f->loop) + (uint64_t)f->settings->reader_confirm_ms;
@@ -116,30 +116,32 @@ static void report_passed_pieces(const struct request *req, const struct pull_or
         forward_set(&out, FIELD_PASSED, STR("true"));
         forward_set_i64(&out, "queueId", piece->queue_id);
         forward_set_i64(&out, "queueOffset", piece->length);
-        forward_call(req->kept, piece->broker, &out, STR(""), CALL_MS, ignore_response, NULL);
+        forward_call(statics, req->kept, piece->broker, &out, STR(""), CALL_MS, ignore_response, NULL);
     }
 }
 
 /* A client that retention does not know here stays unknown. */
-static void note_passed_piece(const struct request *req, const struct pull_order *o, const struct topic *t)
+static void note_passed_piece(struct statics *statics, const struct request *req, const struct pull_order *o,
+                              const struct topic *t)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char client[CLIENT_ID_MAX + 1];
     adopt_reader(req);
     clients_name(f->clients, req->kept, client);
     if (o->queue_id >= 0 &&
         state_reader(f->state, &(struct reader_id){t->uid, STR(""), o->group, str_of(client)}))
-        (void)reader_tracker_on_pull(f, req->kept, o->group, t, (uint32_t)o->queue_id, o->offset);
+        (void)reader_tracker_on_pull(statics->reader_tracker, req->kept, o->group, t, (uint32_t)o->queue_id,
+                                     o->offset);
     reply_ok(&req->reply);
 }
 
 /* ---- the request ---- */
 
 /* The other group may have had no heartbeat of this consumer yet, so the pull takes its subscription along. */
-static void forward_pull(const struct request *req, const struct pull_order *o, const struct logical_queue *q,
-                         const struct static_piece *to, bool only_asks)
+static void forward_pull(struct statics *statics, const struct request *req, const struct pull_order *o,
+                         const struct logical_queue *q, const struct static_piece *to, bool only_asks)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t sys_flag = remoting_i64_or(req->cmd, "sysFlag", 0);
     const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, o->group);
     const struct subscription *s =
@@ -148,7 +150,7 @@ static void forward_pull(const struct request *req, const struct pull_order *o, 
             : NULL;
     struct remoting_out out;
     forward_begin(&out, req->cmd);
-    if (s && !member_copies_dispute(f->member_copies, members, s, req->kept)) {
+    if (s && !member_copies_dispute(statics->member_copies, members, s, req->kept)) {
         sys_flag |= PULL_SUBSCRIPTION;
         forward_set_i64(&out, "sysFlag", sys_flag);
         forward_set(&out, "expressionType", str_of(s->type));
@@ -159,11 +161,11 @@ static void forward_pull(const struct request *req, const struct pull_order *o, 
     if (pull_shares_queues(members, o))
         forward_set(&out, FIELD_SHARES, STR("true"));
     if (only_asks)
-        rewinds_ask(req, to, &out);
+        rewinds_ask(statics, req, to, &out);
     else if (may_be_unmigrated(q, to))
-        pull_physically(req, o, to, &out, sys_flag);
+        pull_physically(statics, req, o, to, &out, sys_flag);
     else
-        forward_request(req, to, &out);
+        forward_request(statics, req, to, &out);
 }
 
 /* A commit that concerns more than the open piece is left to UPDATE_CONSUMER_OFFSET, which clients also send. */
@@ -182,7 +184,7 @@ static void translate(const struct logical_queue *q, const struct static_piece *
  * an old route does the same, but rightly. */
 static bool names_another_queue(const struct request *req, const struct topic *t, int32_t id)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (remoting_has(req->cmd, FIELD_LOGICAL) ||
         !str_is(remoting_str(req->cmd, "bname"), f->settings->broker_name))
         return false;
@@ -224,15 +226,15 @@ static void report_deletion(const struct request *req, const struct pull_order *
     gate_end(p);
 }
 
-bool static_serves_pull(struct request *req, struct pull_order *o)
+bool static_serves_pull(struct statics *statics, struct request *req, struct pull_order *o)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct pending *p = req->kept;
     if (is_ordinary(req))
         return false;
     const struct topic *t = state_topic(f->state, o->topic);
     if (t && req->cmd->flag & REMOTING_FORWARDED && remoting_has(req->cmd, FIELD_PASSED)) {
-        note_passed_piece(req, o, t);
+        note_passed_piece(statics, req, o, t);
         return true;
     }
     if (t && t->static_topic && !is_logical(req)) {
@@ -249,7 +251,7 @@ bool static_serves_pull(struct request *req, struct pull_order *o)
         return true;
     }
     struct logical_queue q;
-    enum resolved resolved = resolve_queue(req, t, o->queue_id, &q);
+    enum resolved resolved = resolve_queue(statics, req, t, o->queue_id, &q);
     if (resolved != RESOLVED_LOGICAL)
         return resolved == RESOLVED_TAKEN_OVER;
     const struct static_piece *piece = piece_at(f, &q, o->offset);
@@ -258,7 +260,7 @@ bool static_serves_pull(struct request *req, struct pull_order *o)
         report_deletion(req, o, (uint64_t)deleted_end);
         return true;
     }
-    const struct static_piece *earlier = rewinds_find_piece(req, o, &q, piece);
+    const struct static_piece *earlier = rewinds_find_piece(statics, req, o, &q, piece);
     if (earlier) {
         /* A stale offset counts for no later commit, so it must not be the piece's end, unless it may be a seek. */
         o->offset = earlier->first_offset + earlier->length + rewind_obeys(req, o);
@@ -268,11 +270,11 @@ bool static_serves_pull(struct request *req, struct pull_order *o)
         return true;
     }
     if (piece->is_local && piece->first_offset != STATIC_UNKNOWN) {
-        if (!p->on_follower && !o->is_browsing && resets_hold_pull(req, o, &q, piece))
+        if (!p->on_follower && !o->is_browsing && resets_hold_pull(statics, req, o, &q, piece))
             return true;
         o->is_shared_elsewhere = remoting_bool_or(req->cmd, FIELD_SHARES, false);
         if (q.chain->count > 1 && piece == static_queue_last(q.chain) && !p->on_follower)
-            report_passed_pieces(req, o, &q);
+            report_passed_pieces(statics, req, o, &q);
         translate(&q, piece, o);
         use_piece(req, &q, piece);
         return false;
@@ -280,8 +282,8 @@ bool static_serves_pull(struct request *req, struct pull_order *o)
     if (p->on_follower)
         gate_again(gate_keep(req));
     else if (piece->is_local)
-        forward_wait(req, "this queue of a static topic has not been handed over to it");
+        forward_wait(statics, req, "this queue of a static topic has not been handed over to it");
     else
-        forward_pull(req, o, &q, piece, piece == earlier);
+        forward_pull(statics, req, o, &q, piece, piece == earlier);
     return true;
 }

@@ -94,7 +94,7 @@ void resends_record_history(const struct front *f, const struct owner_history *h
 
 bool resends_admit(const struct request *req, struct receipt *receipt)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     *receipt = (struct receipt){.epoch = number_of(req->cmd, FIELD_SENDER_EPOCH)};
     if (state_level(f->state) < LEVEL_CATALOGUE || !remoting_has(req->cmd, FIELD_SENDER))
         return true;

@@ -20,6 +20,7 @@
 
 struct check {
     struct pending *request;
+    struct statics *statics;
     void (*answer)(struct pending *p, const struct pull_result *result);
     char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1];
     uint32_t queue_id, open_calls;
@@ -36,14 +37,14 @@ struct question {
 
 void static_handle_pass_end(struct request *req)
 {
-    const struct front *f = req->user;
+    struct statics *statics = req->user;
     struct queue_ref q;
     if (!queue_ref_read(req, &q))
         return;
     struct offset_name name = {remoting_str(req->cmd, "consumerGroup"), q.topic, (uint32_t)q.queue_id};
     uint64_t offset = 0;
     bool is_reset;
-    enum guard_verdict verdict = guard_pass_end(f->guard, &name, &offset, &is_reset);
+    enum guard_verdict verdict = guard_pass_end(statics->guard, &name, &offset, &is_reset);
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){0});
     remoting_put_bool(&out, "reset", is_reset);
@@ -59,11 +60,11 @@ static void end_call(struct check *c)
     if (--c->open_calls > 0)
         return;
     struct pending *p = c->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (f->stopped || c->own.committed > 0 || (!c->must_wait && c->go_on_at == c->first_offset)) {
         if (!f->stopped)
             guard_on_earlier_pieces_passed(
-                f->guard, &(struct offset_name){str_of(c->group), str_of(c->topic), c->queue_id});
+                c->statics->guard, &(struct offset_name){str_of(c->group), str_of(c->topic), c->queue_id});
         gate_again(p);
     } else if (c->must_wait) {
         reply_code(&p->reply, RC_SYSTEM_BUSY,
@@ -100,7 +101,6 @@ static void on_verdict(void *arg, int err, const struct remoting_cmd *response)
 
 static void ask(struct check *c, const struct static_piece *piece)
 {
-    const struct front *f = c->request->user;
     struct question q = {c, piece->first_offset};
     struct remoting_out out;
     remoting_request(&out, REMOTING_BINARY, STATIC_PASS_END, 0, false);
@@ -108,18 +108,18 @@ static void ask(struct check *c, const struct static_piece *piece)
     remoting_put_str(&out, "topic", str_of(c->topic));
     remoting_put_i64(&out, "queueId", piece->queue_id);
     c->open_calls++;
-    links_call_sealed(f->statics->links, piece->broker, &out, STR(""), CALL_MS, on_verdict,
+    links_call_sealed(c->statics->links, piece->broker, &out, STR(""), CALL_MS, on_verdict,
                       mem_copy(&q, sizeof q));
 }
 
-bool resets_hold_pull(const struct request *req, const struct pull_order *o, const struct logical_queue *q,
-                      const struct static_piece *piece)
+bool resets_hold_pull(struct statics *statics, const struct request *req, const struct pull_order *o,
+                      const struct logical_queue *q, const struct static_piece *piece)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct guard_piece own;
     if (piece == q->chain->pieces ||
-        !guard_awaits_earlier_pieces(f->guard, &(struct offset_name){o->group, o->topic, piece->queue_id},
-                                     &own))
+        !guard_awaits_earlier_pieces(statics->guard,
+                                     &(struct offset_name){o->group, o->topic, piece->queue_id}, &own))
         return false;
     if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
@@ -127,6 +127,7 @@ bool resets_hold_pull(const struct request *req, const struct pull_order *o, con
     }
     struct check *c = mem_new(1, sizeof *c);
     *c = (struct check){.request = gate_keep(req),
+                        .statics = statics,
                         .answer = o->done,
                         .queue_id = piece->queue_id,
                         .open_calls = 1,

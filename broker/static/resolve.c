@@ -32,24 +32,24 @@ void adopt_reader(const struct request *req)
         p->client_id = mem_copy(reader.p, reader.len);
 }
 
-static enum resolved wait_for_handover(const struct request *req)
+static enum resolved wait_for_handover(struct statics *statics, const struct request *req)
 {
     const struct pending *p = req->kept;
     if (p->on_follower)
         gate_again(gate_keep(req));
     else
-        forward_wait(req, "this queue of a static topic has not been handed over to it");
+        forward_wait(statics, req, "this queue of a static topic has not been handed over to it");
     return RESOLVED_TAKEN_OVER;
 }
 
-enum resolved resolve_queue(const struct request *req, const struct topic *t, int64_t id,
-                            struct logical_queue *out)
+enum resolved resolve_queue(struct statics *statics, const struct request *req, const struct topic *t,
+                            int64_t id, struct logical_queue *out)
 {
     bool is_forwarded = req->cmd->flag & REMOTING_FORWARDED;
     int64_t generation = is_forwarded ? remoting_i64_or(req->cmd, FIELD_GENERATION, -1) : -1;
     adopt_reader(req);
     if (!t || !t->static_topic)
-        return generation >= 0 ? wait_for_handover(req) : RESOLVED_PHYSICAL;
+        return generation >= 0 ? wait_for_handover(statics, req) : RESOLVED_PHYSICAL;
     const struct static_mapping *m = &t->static_topic->mapping;
     if (req->cmd->field_count > FORWARD_FIELDS_MAX) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "a request for a static topic may have %u fields",
@@ -63,25 +63,25 @@ enum resolved resolve_queue(const struct request *req, const struct topic *t, in
     }
     const struct static_piece *last = id < m->queue_count ? static_queue_last(&m->queues[id]) : NULL;
     if (!last || last->generation < generation)
-        return wait_for_handover(req);
+        return wait_for_handover(statics, req);
     *out = (struct logical_queue){t, &m->queues[id], (uint32_t)id, generation > 0 ? (uint32_t)generation : 0};
     return RESOLVED_LOGICAL;
 }
 
-bool is_served_here(const struct request *req, const struct logical_queue *q)
+bool is_served_here(struct statics *statics, const struct request *req, const struct logical_queue *q)
 {
     const struct static_piece *last = static_queue_last(q->chain);
     struct remoting_out out;
     if (static_queue_is_owned(q->chain))
         return true;
     if (last->is_local) {
-        (void)wait_for_handover(req);
+        (void)wait_for_handover(statics, req);
         return false;
     }
     forward_begin(&out, req->cmd);
     if (request_code_effect(req->cmd->code) == EFFECT_SENDS) /* The broker may have chosen the queue. */
         forward_set_i64(&out, send_has_long_names(req->cmd) ? "queueId" : "e", q->id);
-    forward_request(req, last, &out);
+    forward_request(statics, req, last, &out);
     return false;
 }
 

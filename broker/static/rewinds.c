@@ -19,40 +19,40 @@ struct question {
 };
 
 /* Returns true if this local piece checks its readers, and has not confirmed the sender. */
-static bool is_unconfirmed(const struct request *req, const struct pull_order *o,
+static bool is_unconfirmed(struct statics *statics, const struct request *req, const struct pull_order *o,
                            const struct static_piece *piece, struct rewind_reader *reader)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     ENSURE(piece->is_local);
-    return rewind_find_reader(f, req->kept, &(struct offset_name){o->group, o->topic, piece->queue_id},
-                              reader) &&
-           !rewind_has_followed(f->rewind, reader);
+    return rewind_find_reader(f, statics->gather, req->kept,
+                              &(struct offset_name){o->group, o->topic, piece->queue_id}, reader) &&
+           !rewind_has_followed(statics->rewind, reader);
 }
 
 /* A consumer that waits at the beginning of a piece must not need another group for each pull. */
-static bool enters(const struct request *req, const struct pull_order *o, const struct logical_queue *q,
-                   const struct static_piece *piece)
+static bool enters(struct statics *statics, const struct request *req, const struct pull_order *o,
+                   const struct logical_queue *q, const struct static_piece *piece)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct rewind_reader reader;
     if (o->offset != piece->first_offset)
         return o->offset < piece->first_offset || piece->first_offset == STATIC_UNKNOWN;
-    return !piece->is_local || (is_unconfirmed(req, o, piece, &reader) &&
+    return !piece->is_local || (is_unconfirmed(statics, req, o, piece, &reader) &&
                                 !state_passed_earlier_pieces(f->state, o->group, q->topic, piece->queue_id));
 }
 
-static bool has_passed(const struct request *req, const struct pull_order *o,
+static bool has_passed(struct statics *statics, const struct request *req, const struct pull_order *o,
                        const struct static_piece *piece)
 {
-    const struct front *f = req->user;
     struct rewind_reader reader;
     uint64_t end = (uint64_t)piece->length;
-    return !is_unconfirmed(req, o, piece, &reader) || reader.safe.low >= end ||
-           rewind_is_confirmed(f->rewind, &reader, end);
+    return !is_unconfirmed(statics, req, o, piece, &reader) || reader.safe.low >= end ||
+           rewind_is_confirmed(statics->rewind, &reader, end);
 }
 
-const struct static_piece *rewinds_find_piece(const struct request *req, const struct pull_order *o,
-                                              const struct logical_queue *q, const struct static_piece *next)
+const struct static_piece *rewinds_find_piece(struct statics *statics, const struct request *req,
+                                              const struct pull_order *o, const struct logical_queue *q,
+                                              const struct static_piece *next)
 {
     const struct pending *p = req->kept;
     if (o->is_browsing || o->offset < 0 || p->asked_earlier ||
@@ -63,7 +63,9 @@ const struct static_piece *rewinds_find_piece(const struct request *req, const s
         piece--;
         if (piece->is_gone || piece->length <= 0)
             continue;
-        return enters(req, o, q, next) && !(piece->is_local && has_passed(req, o, piece)) ? piece : NULL;
+        return enters(statics, req, o, q, next) && !(piece->is_local && has_passed(statics, req, o, piece))
+                   ? piece
+                   : NULL;
     }
     return NULL;
 }
@@ -83,9 +85,10 @@ static void on_verdict(void *arg, int err, const struct remoting_cmd *response)
     free(question);
 }
 
-void rewinds_ask(const struct request *req, const struct static_piece *piece, struct remoting_out *pull)
+void rewinds_ask(struct statics *statics, const struct request *req, const struct static_piece *piece,
+                 struct remoting_out *pull)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (gate_is_full(f->gate, req->frame.len)) {
         gate_refuse_full(req->kept);
         return;
@@ -98,5 +101,5 @@ void rewinds_ask(const struct request *req, const struct static_piece *piece, st
     forward_set_i64(pull, FIELD_GENERATION, piece->generation);
     forward_set_i64(pull, "queueOffset", piece->first_offset + piece->length);
     gate_let_next_pass(question->request);
-    forward_call(question->request, piece->broker, pull, STR(""), CALL_MS, on_verdict, question);
+    forward_call(statics, question->request, piece->broker, pull, STR(""), CALL_MS, on_verdict, question);
 }

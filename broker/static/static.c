@@ -82,7 +82,7 @@ static void exchange_if_due(struct statics *st, const struct topic *t)
     s->members_digest = members_digest;
     s->term = term;
     st->exchanges++;
-    exchange_start(st->f, str_of(t->name), NULL, on_exchanged, s);
+    exchange_start(st, str_of(t->name), NULL, on_exchanged, s);
 }
 
 static void forget_deleted_topics(struct statics *st)
@@ -117,7 +117,7 @@ static void on_tick(void *arg)
 
 bool static_refuses_deletion(const struct request *req, struct str topic)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *t = state_topic(f->state, topic);
     const struct static_mapping *m = t && t->static_topic ? &t->static_topic->mapping : NULL;
     for (uint32_t id = 0; m && id < m->queue_count; id++)
@@ -143,14 +143,26 @@ void statics_on_outbox(struct statics *st)
     outbox_wake(st->outbox);
 }
 
-struct statics *statics_new(const struct front *f,
-                            void (*on_progress)(const struct front *f, uint32_t topic_uid))
+struct statics *statics_new(const struct front *f, struct disk_space_watch *disk_space,
+                            struct cluster *cluster, struct route_lookup *route_lookup, struct gather *gather,
+                            struct member_copies *member_copies, struct guard *guard, struct rewind *rewind,
+                            struct rng *rng, struct reader_tracker *reader_tracker,
+                            const struct group_progress *group_progress)
 {
     struct statics *st = mem_new(1, sizeof *st);
     st->f = f;
-    st->on_progress = on_progress;
-    st->links = links_new(f, LINKS_TO_OWN_CLUSTER);
-    st->outbox = outbox_new(f);
+    st->disk_space = disk_space;
+    st->cluster = cluster;
+    st->route_lookup = route_lookup;
+    st->gather = gather;
+    st->member_copies = member_copies;
+    st->guard = guard;
+    st->rewind = rewind;
+    st->rng = rng;
+    st->reader_tracker = reader_tracker;
+    st->group_progress = group_progress;
+    st->links = links_new(f, route_lookup, LINKS_TO_OWN_CLUSTER);
+    st->outbox = outbox_new(f, st);
     TAILQ_INIT(&st->waiters);
     timer_init(&st->tick, f->loop, on_tick, st);
     timer_init(&st->retry, f->loop, forward_on_retry, st);

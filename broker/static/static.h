@@ -15,16 +15,29 @@
 #include "broker/produce/send.h"
 #include "broker/state/static/static.h"
 
+struct statics;
+struct cluster;
+struct disk_space_watch;
+struct gather;
+struct group_progress;
+struct guard;
+struct member_copies;
+struct reader_tracker;
+struct rewind;
+struct rng;
+struct route_lookup;
+
 /* These two also put physical numbers into their second argument. */
-bool static_serves_send(struct request *req, struct send_request *in);
-bool static_serves_pull(struct request *req, struct pull_order *order);
+bool static_serves_send(struct statics *statics, struct request *req, struct send_request *in);
+bool static_serves_pull(struct statics *statics, struct request *req, struct pull_order *order);
 /* For the requests that query, search and commit offsets. */
-bool static_serves_offset(struct request *req);
+bool static_serves_offset(struct statics *statics, struct request *req);
 /* For LOCK_BATCH_MQ and UNLOCK_BATCH_MQ. */
-bool static_serves_locks(struct request *req);
+bool static_serves_locks(struct statics *statics, struct request *req);
 
 /* Returns true if it has forwarded a recall to `broker`, which took the message for a client with an old route. */
-bool static_forwards_recall(const struct request *req, struct str topic, struct str broker);
+bool static_forwards_recall(struct statics *statics, const struct request *req, struct str topic,
+                            struct str broker);
 /* Returns true if the request was answered. Only this group can finish a move that it has sealed. */
 bool static_refuses_deletion(const struct request *req, struct str topic);
 
@@ -39,12 +52,13 @@ uint32_t static_lock_queue(const struct topic *t, struct client_library client, 
 /* Puts the logical queue and offset into the response to a send with pending.logical. */
 void static_describe_send(const struct pending *p, const struct send_result *result,
                           struct send_response *response);
-/* Returns true if a FIFO group must get nothing from this physical queue yet. `on_progress` says when to ask again. */
-bool static_holds_back(const struct front *f, struct str group, const struct topic *t, uint32_t queue_id);
+/* Returns true if a FIFO group must get nothing from this physical queue yet. EVENT_STATIC_PROGRESS says when to ask again. */
+bool static_holds_back(struct statics *statics, struct str group, const struct topic *t, uint32_t queue_id);
 
 /* Proposes CMD_HALF_END for a kept request, whose message `m` goes to the outbox, and answers when the queue's owner
  * has it. So the producer's next send cannot overtake it. */
-void static_commit_elsewhere(struct pending *p, const struct message *m, struct buf *entry);
+void static_commit_elsewhere(struct statics *statics, struct pending *p, const struct message *m,
+                             struct buf *entry);
 
 void static_handle_update(struct request *req);
 void static_handle_release(struct request *req);
@@ -54,10 +68,13 @@ void static_handle_pass_end(struct request *req);
 void static_handle_find_repeat(struct request *req);
 void static_handle_append(struct request *req);
 
-/* ---- for front.c ---- */
+/* ---- for modules.def ---- */
 
-struct statics *statics_new(const struct front *f,
-                            void (*on_progress)(const struct front *f, uint32_t topic_uid));
+struct statics *statics_new(const struct front *f, struct disk_space_watch *disk_space,
+                            struct cluster *cluster, struct route_lookup *route_lookup, struct gather *gather,
+                            struct member_copies *member_copies, struct guard *guard, struct rewind *rewind,
+                            struct rng *rng, struct reader_tracker *reader_tracker,
+                            const struct group_progress *group_progress);
 /* Call it after front.stopped is set. It ends the requests that wait here. */
 void statics_stop(struct statics *st);
 /* Call it after the proposals have been freed. */

@@ -11,6 +11,7 @@
 
 struct sync {
     struct pending *request;
+    struct statics *statics;
     char topic[TOPIC_NAME_MAX + 1];
     bool hands_over, is_new;
 };
@@ -23,26 +24,28 @@ static bool has_pieces(const struct topic *t)
     return false;
 }
 
-static void respond_with(const struct front *f, const struct reply_to *to, struct str topic,
+static void respond_with(struct statics *statics, const struct reply_to *to, struct str topic,
                          const struct static_mapping *mapping)
 {
-    const struct topic *t = state_topic(f->state, topic);
+    const struct topic *t = state_topic(statics->f->state, topic);
     struct remoting_out out;
     struct err obstacle;
     reply_begin(to, &out, RC_SUCCESS, (struct str){0});
-    if (exchange_find_obstacle(f, topic, &obstacle) != 0)
+    if (exchange_find_obstacle(statics, topic, &obstacle) != 0)
         remoting_put_str(&out, FIELD_OBSTACLE, str_of(obstacle.text));
-    bool adopts_policy = settings_archives(f->settings) && !has_pieces(t); /* with the first handover */
-    remoting_put_i64(&out, FIELD_KEEPS, adopts_policy ? RESERVE_FOREVER : exchange_kept_minutes(f, t));
-    remoting_put_bool(&out, FIELD_CREATING, update_is_creating(f->statics, topic));
+    bool adopts_policy =
+        settings_archives(statics->f->settings) && !has_pieces(t); /* with the first handover */
+    remoting_put_i64(&out, FIELD_KEEPS,
+                     adopts_policy ? RESERVE_FOREVER : exchange_kept_minutes(statics->f, t));
+    remoting_put_bool(&out, FIELD_CREATING, update_is_creating(statics, topic));
     remoting_put_bool(&out, FIELD_ORDINARY, t && !t->static_topic);
     reply_out(to, &out, mapping ? static_mapping_text(mapping) : NULL);
 }
 
-static void respond(const struct front *f, const struct reply_to *to, struct str topic)
+static void respond(struct statics *statics, const struct reply_to *to, struct str topic)
 {
-    const struct topic *t = state_topic(f->state, topic);
-    respond_with(f, to, topic, t && t->static_topic ? &t->static_topic->mapping : NULL);
+    const struct topic *t = state_topic(statics->f->state, topic);
+    respond_with(statics, to, topic, t && t->static_topic ? &t->static_topic->mapping : NULL);
 }
 
 /* Marks this group's sealed pieces as gone, so that the sender's consumers do not wait for them. */
@@ -60,11 +63,11 @@ static void finish(void *arg)
 {
     struct sync *sync = arg;
     struct pending *p = sync->request;
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     if (f->stopped)
         gate_reply_failed(&p->reply, ERR_CLOSED);
     else
-        respond(f, &p->reply, str_of(sync->topic));
+        respond(sync->statics, &p->reply, str_of(sync->topic));
     gate_end(p);
     free(sync);
 }
@@ -73,25 +76,24 @@ static void finish(void *arg)
 static void finish_when_registered(void *arg)
 {
     struct sync *sync = arg;
-    const struct front *f = sync->request->user;
+    const struct front *f = sync->request->context;
     if (f->stopped)
         finish(sync);
     else
-        f->when_registered(f->register_arg, finish, sync);
+        front_when_registered(f, finish, sync);
 }
 
 static void on_merged(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct sync *sync = ctx;
     struct pending *p = sync->request;
-    const struct front *f = p->user;
     (void)e;
     if (gate_reply_if_failed(&p->reply, err, r)) {
         gate_end(p);
         free(sync);
     } else if (sync->hands_over && sync->is_new) {
         /* If this group dies, a deletion reaches it only if the members know that it has the topic. */
-        cluster_push(f->cluster, finish_when_registered, sync);
+        cluster_push(sync->statics->cluster, finish_when_registered, sync);
     } else if (sync->hands_over) {
         finish_when_registered(sync);
     } else {
@@ -121,25 +123,26 @@ static bool should_merge(const struct front *f, const struct topic *t,
            (t ? t->static_topic && exchange_is_news(t, mapping) : has_lost_topic(f, mapping));
 }
 
-static void merge(const struct request *req, Ledgermq__Command__StaticPut *put,
+static void merge(struct statics *statics, const struct request *req, Ledgermq__Command__StaticPut *put,
                   struct static_mapping *mapping)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *t = state_topic(f->state, str_of(mapping->topic));
     if (state_static_was_deleted(f->state, str_of(mapping->topic))) {
         drop_own_pieces(f, mapping);
         exchange_set_history(f, mapping);
         if (put->n_handovers == 0) {
-            respond_with(f, &req->reply, str_of(mapping->topic), mapping);
+            respond_with(statics, &req->reply, str_of(mapping->topic), mapping);
             return;
         }
     }
     if (!should_merge(f, t, put, mapping)) {
-        respond(f, &req->reply, str_of(mapping->topic));
+        respond(statics, &req->reply, str_of(mapping->topic));
         return;
     }
     struct sync *sync = mem_new(1, sizeof *sync);
     sync->request = gate_keep(req);
+    sync->statics = statics;
     sync->hands_over = put->n_handovers > 0;
     sync->is_new = !t;
     memcpy(sync->topic, mapping->topic, sizeof mapping->topic);
@@ -155,10 +158,9 @@ static void merge(const struct request *req, Ledgermq__Command__StaticPut *put,
 
 /* A site that returns after a promotion leads until it hears of that. Its moves would seal pieces that are in use.
  * Older releases do not name their history. */
-static bool is_from_lost_history(const struct request *req, const char *sender)
+static bool is_from_lost_history(struct statics *statics, const struct request *req, const char *sender)
 {
-    const struct front *f = req->user;
-    const struct peer_status *listed = peers_status(cluster_peers(f->cluster), sender);
+    const struct peer_status *listed = peers_status(cluster_peers(statics->cluster), sender);
     return listed && remoting_i64_or(req->cmd, FIELD_SENDER_EPOCH, INT64_MAX) < listed->epoch;
 }
 
@@ -169,9 +171,9 @@ static void on_sender_asked(void *request)
 
 /* A drill has the cluster's id, so only the catalogue's exchange can tell it from a member. A member that was removed
  * still takes part, or it would take sends for queues that have moved. Returns true if the request has been taken. */
-static bool check_sender(const struct request *req)
+static bool check_sender(struct statics *statics, const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str sender = remoting_str(req->cmd, FIELD_SENDER);
     char name[STATIC_NAME_MAX + 1];
     if (identity_is_stranger(f, sender)) {
@@ -181,14 +183,14 @@ static bool check_sender(const struct request *req)
     if (!remoting_has(req->cmd, FIELD_SENDER_EPOCH) || membership_obstacle(f) ||
         !identity_names_peer(f, sender, name))
         return false;
-    const struct peer_status *peer = peers_status(cluster_peers(f->cluster), name);
+    const struct peer_status *peer = peers_status(cluster_peers(statics->cluster), name);
     int64_t epoch = remoting_i64_or(req->cmd, FIELD_SENDER_EPOCH, 0);
     if (peer && peer->was_accepted && peer->epoch == epoch)
         return false;
     struct pending *p = req->kept;
     if (!p->sender_checked) {
         p->sender_checked = true;
-        peers_pull(cluster_peers(f->cluster), name, on_sender_asked, gate_keep(req));
+        peers_pull(cluster_peers(statics->cluster), name, on_sender_asked, gate_keep(req));
         return true;
     }
     if (peer && (peer->relation == RELATION_PEER_IS_COPY || peer->relation == RELATION_SELF_IS_COPY))
@@ -202,11 +204,12 @@ static bool check_sender(const struct request *req)
 
 void static_handle_sync(struct request *req)
 {
+    struct statics *statics = req->user;
     struct str body = req->cmd->body;
-    if (check_sender(req))
+    if (check_sender(statics, req))
         return;
     if (body.len == 0) {
-        respond(req->user, &req->reply,
+        respond(statics, &req->reply,
                 remoting_has(req->cmd, "topic") ? remoting_str(req->cmd, "topic") : STR(""));
         return;
     }
@@ -216,14 +219,14 @@ void static_handle_sync(struct request *req)
     struct err err;
     if (!put || !command_known(&put->base))
         reply_code(&req->reply, RC_INVALID_PARAMETER, "the body is malformed, or from a newer version");
-    else if (exchange_parse(req->user, &mapping,
+    else if (exchange_parse(req->context, &mapping,
                             (struct str){(const char *)put->mapping.data, put->mapping.len}, &err) != 0)
         reply_err(&req->reply, &err);
-    else if (is_from_lost_history(req, mapping.broker))
+    else if (is_from_lost_history(statics, req, mapping.broker))
         reply_code(&req->reply, RC_SYSTEM_ERROR, "broker group %s has been promoted or restored elsewhere",
                    mapping.broker);
     else
-        merge(req, put, &mapping);
+        merge(statics, req, put, &mapping);
     static_mapping_release(&mapping);
     ledgermq__command__static_put__free_unpacked(put, NULL);
 }

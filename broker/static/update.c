@@ -21,6 +21,7 @@
 struct update {
     LIST_ENTRY(update) link;
     struct pending *request;
+    struct statics *statics;
     char topic[STATIC_NAME_MAX + 1];
     struct static_mapping wish;         /* of 513 */
     char released[STATIC_NAME_MAX + 1]; /* of STATIC_RELEASE */
@@ -78,7 +79,7 @@ static void succeed(void *arg)
 static void on_spread(void *arg, struct exchange_result *result)
 {
     struct update *u = arg;
-    const struct front *f = u->request->user;
+    const struct front *f = u->request->context;
     struct err err = {0};
     for (uint32_t i = 0; i < result->answer_count && u->is_new_anywhere; i++)
         if (result->answers[i].has_ordinary_topic)
@@ -91,30 +92,28 @@ static void on_spread(void *arg, struct exchange_result *result)
     else if (err.code != 0)
         refuse(u, &err);
     else
-        f->when_registered(f->register_arg, succeed, u);
+        front_when_registered(f, succeed, u);
 }
 
 static void spread(void *arg)
 {
     struct update *u = arg;
-    const struct front *f = u->request->user;
+    const struct front *f = u->request->context;
     if (f->stopped)
         start_over(u);
     else
-        exchange_start(f, str_of(u->topic), &u->wish, on_spread, u);
+        exchange_start(u->statics, str_of(u->topic), &u->wish, on_spread, u);
 }
 
 static void push(void *arg)
 {
     struct update *u = arg;
-    const struct front *f = u->request->user;
-    cluster_push(f->cluster, spread, u);
+    cluster_push(u->statics->cluster, spread, u);
 }
 
 static void on_stored(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct update *u = ctx;
-    const struct front *f = u->request->user;
     (void)e;
     u->is_creating = false;
     if (err == ERR_NOT_LEADER || err == ERR_LOST)
@@ -122,7 +121,7 @@ static void on_stored(void *ctx, int err, const struct dl_entry *e, const struct
     else if (gate_reply_if_failed(&u->request->reply, err, r))
         end(u);
     else if (u->needs_push) /* The pull starts the catalogue if the groups have only just met. */
-        cluster_pull(f->cluster, push, u);
+        cluster_pull(u->statics->cluster, push, u);
     else
         spread(u);
 }
@@ -175,10 +174,10 @@ static int check_new_pieces(const struct front *f, const struct topic *t, const 
 static int plan_update(const struct update *u, struct exchange_result *exchange, bool *is_check_only,
                        struct err *err)
 {
-    const struct front *f = u->request->user;
+    const struct front *f = u->request->context;
     const struct topic *t = state_topic(f->state, str_of(u->topic));
     struct err obstacle = {0};
-    (void)!exchange_find_obstacle(f, str_of(u->topic), &obstacle);
+    (void)!exchange_find_obstacle(u->statics, str_of(u->topic), &obstacle);
     struct plan_input in = {&u->wish, exchange, &obstacle,
                             .is_verified = !t || !t->static_topic || is_verified(f, t),
                             .imports = standby_is_on(f->settings, f->state)};
@@ -195,7 +194,7 @@ static int plan_update(const struct update *u, struct exchange_result *exchange,
 
 static void propose_update(struct update *u, const struct static_mapping *mapping)
 {
-    const struct front *f = u->request->user;
+    const struct front *f = u->request->context;
     const struct topic *t = state_topic(f->state, str_of(u->topic));
     Ledgermq__Command__StaticPut put = LEDGERMQ__COMMAND__STATIC_PUT__INIT;
     Ledgermq__Command__TopicConfig config = LEDGERMQ__COMMAND__TOPIC_CONFIG__INIT;
@@ -214,7 +213,7 @@ static void propose_update(struct update *u, const struct static_mapping *mappin
 static void on_exchanged(void *arg, struct exchange_result *exchange)
 {
     struct update *u = arg;
-    const struct front *f = u->request->user;
+    const struct front *f = u->request->context;
     struct err err;
     bool is_check_only = false;
     u->is_new_anywhere =
@@ -232,7 +231,7 @@ static void on_exchanged(void *arg, struct exchange_result *exchange)
 /* As in RocketMQ, the request has no attributes unless a tool adds them, and the topic keeps those that it has. */
 static int read_settings(const struct request *req, struct update *u, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *t = state_topic(f->state, str_of(u->topic));
     const char *before = t && t->attributes ? t->attributes : "{}";
     int64_t perm = remoting_i64_or(req->cmd, "perm", 6),
@@ -255,7 +254,7 @@ static int read_settings(const struct request *req, struct update *u, struct err
 
 static int read_wish(const struct request *req, struct update *u, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int rc = static_mapping_parse(&u->wish, req->cmd->body, err);
     if (rc != 0)
         return rc;
@@ -273,9 +272,9 @@ static int read_wish(const struct request *req, struct update *u, struct err *er
 }
 
 /* Returns NULL if the request was refused. */
-static struct update *begin(const struct request *req)
+static struct update *begin(struct statics *statics, const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, "topic");
     if (!level_require(req, LEVEL_STATIC, "static topics"))
         return NULL;
@@ -290,7 +289,8 @@ static struct update *begin(const struct request *req)
         struct update *u = mem_new(1, sizeof *u);
         ENSURE(str_copy(topic, u->topic, sizeof u->topic));
         u->request = gate_keep(req);
-        LIST_INSERT_HEAD(&f->statics->updates, u, link);
+        u->statics = statics;
+        LIST_INSERT_HEAD(&statics->updates, u, link);
         return u;
     }
     return NULL;
@@ -298,16 +298,16 @@ static struct update *begin(const struct request *req)
 
 void static_handle_update(struct request *req)
 {
-    const struct front *f = req->user;
-    bool is_new = !state_topic(f->state, remoting_str(req->cmd, "topic"));
-    if (topic_sync_defer(cluster_topic_sync(f->cluster), req, is_new))
+    struct statics *statics = req->user;
+    bool is_new = !state_topic(statics->f->state, remoting_str(req->cmd, "topic"));
+    if (topic_sync_defer(cluster_topic_sync(statics->cluster), req, is_new))
         return;
-    struct update *u = begin(req);
+    struct update *u = begin(statics, req);
     struct err err;
     if (u && read_wish(req, u, &err) != 0)
         refuse(u, &err);
     else if (u)
-        exchange_start(req->user, str_of(u->topic), &u->wish, on_exchanged, u);
+        exchange_start(statics, str_of(u->topic), &u->wish, on_exchanged, u);
 }
 
 /* ---- STATIC_RELEASE ---- */
@@ -330,7 +330,7 @@ static int release_pieces(struct static_mapping *m, const char *broker, struct e
 static void on_exchanged_for_release(void *arg, struct exchange_result *exchange)
 {
     struct update *u = arg;
-    const struct front *f = u->request->user;
+    const struct front *f = u->request->context;
     struct takeover takeover = {.put = LEDGERMQ__COMMAND__STATIC_PUT__INIT};
     struct err err;
     if (f->stopped || !gate_can_write(f->gate) || exchange->known.queue_count == 0)
@@ -346,11 +346,11 @@ static void on_exchanged_for_release(void *arg, struct exchange_result *exchange
 /* The sealed pieces on the group `brokerName` leave their chains, whether they have been consumed or not. */
 void static_handle_release(struct request *req)
 {
-    const struct front *f = req->user;
-    struct update *u = begin(req);
+    struct statics *statics = req->user;
+    struct update *u = begin(statics, req);
     if (!u)
         return;
-    const struct topic *t = state_topic(f->state, str_of(u->topic));
+    const struct topic *t = state_topic(statics->f->state, str_of(u->topic));
     struct str broker = remoting_str(req->cmd, FIELD_GROUP_NAME);
     u->is_creating = u->is_lost = remoting_bool_or(req->cmd, FIELD_LOST_GROUP, false);
     if (!t || !t->static_topic)
@@ -358,5 +358,5 @@ void static_handle_release(struct request *req)
     else if (broker.len == 0 || !str_copy(broker, u->released, sizeof u->released))
         refuse(u, &(struct err){ERR_INVALID, FIELD_GROUP_NAME " is missing or too long"});
     else
-        exchange_start(f, str_of(u->topic), u->is_lost ? &u->wish : NULL, on_exchanged_for_release, u);
+        exchange_start(statics, str_of(u->topic), u->is_lost ? &u->wish : NULL, on_exchanged_for_release, u);
 }

@@ -6,6 +6,8 @@
 
 #include <stdint.h>
 
+#include "broker/context/counters.h"
+
 #define RATE_SECONDS 600u /* how far back one can ask */
 
 /* Zeroed memory is a rate without samples. */
@@ -22,6 +24,8 @@ struct front_rates {
 
 /* Once a second: the counter's value now. */
 void front_rate_sample(struct front_rate *r, uint64_t value);
+/* Once a second: samples all three, and begins a new day at midnight. */
+void front_rates_sample(struct front_rates *rates, struct front_counters *counters);
 /* The last sample was the first of a day. */
 void front_rate_new_day(struct front_rate *r);
 /* Mean per second over the last `seconds` (1..RATE_SECONDS), or over all there are when they are fewer. */

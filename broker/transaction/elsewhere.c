@@ -33,7 +33,6 @@ struct group_there {
 
 struct elsewhere {
     const struct front *f;
-    void (*on_come)(struct hasten *h);
     struct group_there *groups; /* who was named longest ago comes first */
     uint32_t turn;              /* It chooses among the members if the leader has not. */
 };
@@ -187,7 +186,7 @@ static struct report *note(struct elsewhere *e, dl_peer_t replica, struct str na
     r->until_ms = g->until_ms = loop_now_ms(f->loop) + KNOWN_MS;
     r->producers.count = 0;
     if (was_away && state_half_count_of(f->state, name) > 0)
-        e->on_come(f->hasten);
+        f->raise(f, &(struct front_event){.kind = EVENT_PRODUCERS_BACK});
     return r;
 }
 
@@ -253,11 +252,10 @@ bool elsewhere_take(struct elsewhere *e, dl_peer_t from, const struct remoting_c
     return true;
 }
 
-struct elsewhere *elsewhere_new(const struct front *f, void (*on_come)(struct hasten *h))
+struct elsewhere *elsewhere_new(const struct front *f)
 {
     struct elsewhere *e = mem_new(1, sizeof *e);
     e->f = f;
-    e->on_come = on_come;
     return e;
 }
 

@@ -21,8 +21,8 @@
 #include "broker/context/context.h"
 #include "broker/transaction/producers.h"
 
-/* `on_come` is called when a group has come of which nobody was connected to any replica. */
-struct elsewhere *elsewhere_new(const struct front *f, void (*on_come)(struct hasten *h));
+/* It raises EVENT_PRODUCERS_BACK when a group has come of which nobody was connected to any replica. */
+struct elsewhere *elsewhere_new(const struct front *f);
 void elsewhere_free(struct elsewhere *e);
 
 /* Once a second: tell the leader who is connected here. Does nothing unless another replica leads. */

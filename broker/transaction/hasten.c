@@ -21,6 +21,7 @@
 
 struct hasten {
     struct front *f;
+    struct elsewhere *elsewhere;
     struct piecework work;
     struct timer again;
     bool busy, once_more;
@@ -44,7 +45,7 @@ static void on_applied(void *ctx, int err, const struct dl_entry *e, const struc
 static bool is_awaited(const struct hasten *h, const struct half *half, uint64_t now_ms)
 {
     return half->missed_ms > 0 && half->due_ms > now_ms + SOON_MS &&
-           elsewhere_or_here(h->f->elsewhere, str_of(half->group));
+           elsewhere_or_here(h->elsewhere, str_of(half->group));
 }
 
 /* False: there are none among these. */
@@ -105,10 +106,11 @@ void hasten_start(struct hasten *h)
     }
 }
 
-struct hasten *hasten_new(struct front *f)
+struct hasten *hasten_new(struct front *f, struct elsewhere *elsewhere)
 {
     struct hasten *h = mem_new(1, sizeof *h);
     h->f = f;
+    h->elsewhere = elsewhere;
     h->work = (struct piecework){.next = next_piece, .arg = h};
     timer_init(&h->again, f->loop, on_again, h);
     return h;

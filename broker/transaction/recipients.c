@@ -39,6 +39,8 @@ struct note {
 
 struct recipients {
     const struct front *f;
+    struct elsewhere *elsewhere;
+    struct questions *questions;
     struct note *notes; /* the oldest first */
     struct producer_list candidates;
     enum rank *ranks; /* of the candidates */
@@ -137,7 +139,7 @@ static void rank_candidates(struct recipients *r, const struct recipient_query *
     note_sender(r, subject, &sender->identity); /* An earlier leader may have stored the message. */
     r->candidates.count = 0;
     producers_add_local(&r->candidates, clients_group(r->f->clients, CLIENT_PRODUCER, group));
-    elsewhere_add_producers(r->f->elsewhere, group, &r->candidates);
+    elsewhere_add_producers(r->elsewhere, group, &r->candidates);
     /* A gRPC producer is in the groups that are named like its topics. */
     enum rank worst = str_eq(group, q->message->topic) ? SAME_TOPIC : OTHER_TOPICS;
     for (uint32_t i = 0; i < r->candidates.count; i++) {
@@ -209,7 +211,7 @@ struct recipient_choice recipients_choose(struct recipients *r, const struct rec
     const struct front *f = r->f;
     struct sender sender = producers_read_mark(q->message);
     rank_candidates(r, q, &sender);
-    struct unanswered unanswered = questions_unanswered(f->questions, q->half->position);
+    struct unanswered unanswered = questions_unanswered(r->questions, q->half->position);
     for (uint32_t rejected = 0; rejected < REJECTED_MAX && r->candidates.count > 0; rejected++) {
         uint32_t i = pick(r, &unanswered, q->half->queue_offset + q->half->checks);
         struct producer chosen = r->candidates.items[i];
@@ -228,10 +230,13 @@ struct recipient_choice recipients_choose(struct recipients *r, const struct rec
     return (struct recipient_choice){0};
 }
 
-struct recipients *recipients_new(const struct front *f)
+struct recipients *recipients_new(const struct front *f, struct elsewhere *elsewhere,
+                                  struct questions *questions)
 {
     struct recipients *r = mem_new(1, sizeof *r);
     r->f = f;
+    r->elsewhere = elsewhere;
+    r->questions = questions;
     return r;
 }
 

@@ -20,6 +20,9 @@
 #include "broker/context/context.h"
 #include "broker/transaction/producers.h"
 
+struct elsewhere;
+struct questions;
+
 /* It is lower if transactionCheckMax would not reach all classes otherwise. */
 #define RECIPIENT_TRIES 3u
 
@@ -37,7 +40,8 @@ struct recipient_choice {
     uint64_t wait_ms; /* If it is not 0, nobody is asked yet, since the sender may appear within this time. */
 };
 
-struct recipients *recipients_new(const struct front *f);
+struct recipients *recipients_new(const struct front *f, struct elsewhere *elsewhere,
+                                  struct questions *questions);
 void recipients_free(struct recipients *r);
 
 /* Records the sender of a new half message in it, and notes that it sends to the message's topic. */

@@ -50,17 +50,18 @@ void checks_follow_term(struct checks *c, dl_term_t term, uint64_t now_ms)
 }
 
 /* After so many checks. */
-static uint64_t pause_ms(const struct front *f, uint32_t checks)
+static uint64_t pause_ms(const struct transactions *transactions, uint32_t checks)
 {
-    const struct delay_levels *levels = f->check_pauses;
+    const struct delay_levels *levels = transactions->check_pauses;
     if (levels->count == 0)
-        return (uint64_t)f->settings->check_interval_ms;
+        return (uint64_t)transactions->f->settings->check_interval_ms;
     return levels->ms[checks < levels->count ? checks : levels->count - 1];
 }
 
-bool check_is_too_far(const struct front *f, const struct half *h, uint64_t now_ms)
+bool check_is_too_far(const struct transactions *transactions, const struct half *h, uint64_t now_ms)
 {
-    uint64_t longest_ms = pause_ms(f, h->checks), before_ms = pause_ms(f, h->checks > 0 ? h->checks - 1 : 0);
+    uint64_t longest_ms = pause_ms(transactions, h->checks),
+             before_ms = pause_ms(transactions, h->checks > 0 ? h->checks - 1 : 0);
     if (longest_ms < before_ms)
         longest_ms = before_ms;
     if (h->missed_ms > 0 && longest_ms < ABSENT_MAX_MS)
@@ -73,16 +74,17 @@ bool half_is_hopeless(const struct front *f, const struct half *h)
     return h->checks >= (uint64_t)f->settings->check_max && state_topic(f->state, STR(TOPIC_GIVEN_UP));
 }
 
-bool check_needs_message(const struct front *f, const struct half *h)
+bool check_needs_message(const struct transactions *transactions, const struct half *h)
 {
-    return half_is_hopeless(f, h) || elsewhere_or_here(f->elsewhere, str_of(h->group));
+    return half_is_hopeless(transactions->f, h) ||
+           elsewhere_or_here(transactions->elsewhere, str_of(h->group));
 }
 
 /* The pause while no producer of the group is connected. Each look is an entry in the log, so the longer they are away
  * the fewer there are: after 10 minutes the next look is 5 minutes later. */
 static uint64_t absent_ms(const struct checks *c, const struct half *h, uint64_t now_ms)
 {
-    uint64_t wait_ms = pause_ms(c->f, h->checks);
+    uint64_t wait_ms = pause_ms(c->transactions, h->checks);
     uint64_t away_ms = h->missed_ms > 0 && h->missed_ms < now_ms ? now_ms - h->missed_ms : 0;
     uint64_t longer_ms = away_ms / 2 < ABSENT_MAX_MS ? away_ms / 2 : ABSENT_MAX_MS;
     if (wait_ms < longer_ms)
@@ -97,10 +99,12 @@ static uint64_t budget_id(const struct producer *whom)
 }
 
 /* A new leader may have much to ask at once. Who does not read it so fast must not be cut off for that. */
-static bool is_busy(const struct front *f, const struct producer *whom, const struct half *h)
+static bool is_busy(const struct transactions *transactions, const struct producer *whom,
+                    const struct half *h)
 {
-    return client_handle_backlog(&whom->handle) > settings_backlog_max(f->settings) / 2 ||
-           !questions_ask(f->questions, budget_id(whom), h->position, loop_now_ms(f->loop));
+    return client_handle_backlog(&whom->handle) > settings_backlog_max(transactions->f->settings) / 2 ||
+           !questions_ask(transactions->questions, budget_id(whom), h->position,
+                          loop_now_ms(transactions->f->loop));
 }
 
 static struct recipient_choice whom_to_ask(const struct checks *c, const struct half *h, const uint8_t *bytes,
@@ -109,25 +113,27 @@ static struct recipient_choice whom_to_ask(const struct checks *c, const struct 
     struct message m = {0};
     if (message_decode(bytes, h->size, false, &m) == 0)
         (void)unpark_message(&m);
-    return recipients_choose(c->f->recipients, &(struct recipient_query){.half = h,
-                                                                         .message = &m,
-                                                                         .now_ms = now_ms,
-                                                                         .term_began_ms = c->term_began_ms,
-                                                                         .interval_ms = pause_ms(c->f, 0)});
+    return recipients_choose(c->transactions->recipients,
+                             &(struct recipient_query){.half = h,
+                                                       .message = &m,
+                                                       .now_ms = now_ms,
+                                                       .term_began_ms = c->term_began_ms,
+                                                       .interval_ms = pause_ms(c->transactions, 0)});
 }
 
 void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, uint64_t now_ms)
 {
     const struct front *f = c->f;
     struct recipient_choice choice = bytes ? whom_to_ask(c, h, bytes, now_ms) : (struct recipient_choice){0};
-    bool busy = choice.is_found && is_busy(f, &choice.producer, h);
+    bool busy = choice.is_found && is_busy(c->transactions, &choice.producer, h);
     uint64_t wait_ms;
     if (busy)
-        wait_ms = questions_put_off(f->questions, budget_id(&choice.producer), loop_now_ms(f->loop));
+        wait_ms =
+            questions_put_off(c->transactions->questions, budget_id(&choice.producer), loop_now_ms(f->loop));
     else if (choice.is_found)
-        wait_ms = pause_ms(f, h->checks);
+        wait_ms = pause_ms(c->transactions, h->checks);
     else if (choice.wait_ms > 0)
-        wait_ms = MIN(choice.wait_ms, MIN(pause_ms(f, h->checks), NEW_TERM_WAIT));
+        wait_ms = MIN(choice.wait_ms, MIN(pause_ms(c->transactions, h->checks), NEW_TERM_WAIT));
     else
         wait_ms = absent_ms(c, h, now_ms);
     c->items[c->count++] = (struct check){.position = h->position,
@@ -169,7 +175,7 @@ static struct str properties_counted(struct str properties, uint32_t checks, uin
 }
 
 /* The message as its sender knows it: with its own topic and queue. */
-static void ask(const struct front *f, const struct half *h, const struct check *c)
+static void ask(const struct transactions *transactions, const struct half *h, const struct check *c)
 {
     struct message m;
     uint8_t properties[MESSAGE_PROPERTIES_MAX];
@@ -179,8 +185,8 @@ static void ask(const struct front *f, const struct half *h, const struct check 
         return;
     }
     char id[MESSAGE_ID_CHARS + 1];
-    uint64_t position = state_client_position(f->state, c->position);
-    message_id_format(&f->store_host, position, id);
+    uint64_t position = state_client_position(transactions->f->state, c->position);
+    message_id_format(&transactions->f->store_host, position, id);
     struct str name = message_property(m.properties, PROP_UNIQ_KEY);
     m.properties = properties_counted(m.properties, h->checks, properties);
     m.prepared_offset = 0;
@@ -196,13 +202,13 @@ static void ask(const struct front *f, const struct half *h, const struct check 
     remoting_put_str(&out, "msgId", name);
     remoting_put_str(&out, "transactionId", name);
     remoting_put_str(&out, "offsetMsgId", str_of(id));
-    remoting_put_str(&out, "bname", str_of(f->settings->broker_name));
+    remoting_put_str(&out, "bname", str_of(transactions->f->settings->broker_name));
     struct str bytes = {(const char *)body->data, body->len};
-    questions_note_check(f->questions, c->position, c->class_index);
+    questions_note_check(transactions->questions, c->position, c->class_index);
     if (c->whom.replica_id != 0)
-        elsewhere_ask(f->elsewhere, &c->whom, str_of(h->group), &out, bytes);
+        elsewhere_ask(transactions->elsewhere, &c->whom, str_of(h->group), &out, bytes);
     else
-        push_oneway(f->pushes, &c->whom.handle, &out, bytes);
+        push_oneway(transactions->pushes, &c->whom.handle, &out, bytes);
     buf_unref(body);
 }
 
@@ -211,7 +217,7 @@ void checks_ask(const struct checks *c)
     for (uint32_t i = 0; i < c->count; i++) {
         const struct half *h = state_half(c->f->state, c->items[i].position);
         if (c->items[i].is_asked && h)
-            ask(c->f, h, &c->items[i]);
+            ask(c->transactions, h, &c->items[i]);
     }
 }
 
@@ -233,11 +239,13 @@ static struct str properties_given_up(const struct half *h, struct str propertie
     return out;
 }
 
-void half_give_up(const struct front *f, const struct half *h, struct message *m, proposed_fn done, void *ctx)
+void half_give_up(const struct transactions *transactions, const struct half *h, struct message *m,
+                  proposed_fn done, void *ctx)
 {
+    const struct front *f = transactions->f;
     static const char *const answers[] = {
         [ANSWER_NONE] = "none", [ANSWER_UNKNOWN] = "unknown", [ANSWER_COMMIT] = "commit"};
-    enum last_answer answer = questions_last(f->questions, h->position);
+    enum last_answer answer = questions_last(transactions->questions, h->position);
     uint8_t text[MESSAGE_PROPERTIES_MAX];
     char reason[64] = "committed, but its topic is gone";
     if (answer != ANSWER_COMMIT)

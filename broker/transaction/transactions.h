@@ -19,6 +19,16 @@
 #include "common/protocol/known_properties.h"
 #include "common/rpc/client_handle.h"
 
+/* The module that makes check-backs. */
+struct transactions {
+    const struct front *f;
+    const struct delay_levels *check_pauses;
+    struct elsewhere *elsewhere;
+    struct questions *questions;
+    struct recipients *recipients;
+    struct pushes *pushes;
+};
+
 #define CHECKS_AT_ONCE 512u /* as many as deliver.c looks at */
 
 /* Of a message that was given up: how often its sender was asked, and its place in the queue of half messages. */
@@ -33,6 +43,7 @@ struct front;
 
 struct checks {
     const struct front *f;
+    const struct transactions *transactions;
     dl_term_t term;
     uint64_t term_began_ms; /* wall clock */
     uint32_t count;
@@ -62,9 +73,9 @@ uint64_t check_first_ms(const struct front *f, struct str properties, uint64_t n
 /* A new leader does not know the producers yet: they come within a minute. Until then it looks for them more often. */
 void checks_follow_term(struct checks *c, dl_term_t term, uint64_t now_ms);
 /* Returns true if this half message was checked before, and its next check is beyond the longest check interval. */
-bool check_is_too_far(const struct front *f, const struct half *h, uint64_t now_ms);
+bool check_is_too_far(const struct transactions *transactions, const struct half *h, uint64_t now_ms);
 /* The message is needed to go on with this half: somebody can be asked, or it is given up. */
-bool check_needs_message(const struct front *f, const struct half *h);
+bool check_needs_message(const struct transactions *transactions, const struct half *h);
 /* Note that this half is due, and who is asked. `bytes` NULL: nobody. */
 void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, uint64_t now_ms);
 /* Put it into the log; when that is done, checks_ask. */
@@ -74,7 +85,7 @@ void checks_ask(const struct checks *c);
 /* It was asked for often enough, and there is a place for it. */
 bool half_is_hopeless(const struct front *f, const struct half *h);
 /* Put it away: `m` is the half message. */
-void half_give_up(const struct front *f, const struct half *h, struct message *m, proposed_fn done,
-                  void *ctx);
+void half_give_up(const struct transactions *transactions, const struct half *h, struct message *m,
+                  proposed_fn done, void *ctx);
 
 #endif

@@ -81,7 +81,7 @@ static void handle(struct dispatch *d, struct request *req)
 {
     const struct remoting_cmd *cmd = &d->scratch;
     req->cmd = cmd;
-    req->user = d->user;
+    req->context = req->user = d->user;
     if (cmd->flag & REMOTING_FLAG_RESPONSE) {
         if (d->on_response)
             d->on_response(req);

@@ -57,9 +57,10 @@ struct request {
      * consumer offset that rides on a pull was committed; by now the client may have committed a newer one. */
     bool repeated;
     const void
-        *origin; /* for the `run` hook: how it came, as dispatch_request was told; NULL: from a client */
-    void *kept;  /* the program's own record of this request, if its `run` hook made one */
-    void *user;  /* the program's context */
+        *origin;   /* for the `run` hook: how it came, as dispatch_request was told; NULL: from a client */
+    void *kept;    /* the program's own record of this request, if its `run` hook made one */
+    void *context; /* the `user` of the first table */
+    void *user;    /* the `user` of the row's table, unless the `run` hook puts the serving module here */
 };
 
 typedef void (*request_fn)(struct request *req);

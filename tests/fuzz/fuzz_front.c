@@ -19,7 +19,7 @@
 #include "broker/service/level.h"
 #include "broker/state/index/keys.h"
 #include "common/base/log.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define REQUESTS_MAX 40
 #define KNOWN_MAX    8u
@@ -162,7 +162,7 @@ static void ask(int32_t opaque, struct rd *in)
                 any_number(in, true, b));
         break;
     case 6:
-        mover_start(rig.f.mover, rig.log_len); /* all that waits lies somewhere else from now on */
+        mover_start(rig.m.mover, rig.log_len); /* all that waits lies somewhere else from now on */
         rig_settle();
         return;
     default:

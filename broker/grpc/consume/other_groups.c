@@ -77,7 +77,7 @@ void other_groups_begin(struct other_groups *others, const struct route *route, 
                                            .is_local = group->is_local,
                                            .address = arena_copy(arena, str_of(group->address))}};
     }
-    others->next = (uint32_t)rng_below(others->call->gateway->front->rng, others->count + 1);
+    others->next = (uint32_t)rng_below(others->call->gateway->rng, others->count + 1);
     ask_next(others, others->count);
 }
 

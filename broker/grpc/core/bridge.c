@@ -170,7 +170,7 @@ static void decline(const struct session *session, const struct remoting_cmd *cm
     remoting_response(&out, cmd, RC_NOT_SUPPORTED, STR("the client uses gRPC, which has no such request"));
     ENSURE(remoting_encode(&out, NULL, 0, &frame) == 0);
     struct request response = {.frame = buf_str(frame), .handle = session->handle, .client = session->peer};
-    ENSURE(dispatch_request(&session->gateway->front->dispatch, &response) == 0);
+    ENSURE(dispatch_request(session->gateway->dispatch, &response) == 0);
     buf_unref(frame);
 }
 
@@ -229,7 +229,7 @@ static void dispatch_now(struct bridge *bridge, const struct bridge_request *req
                          const struct remoting_out *out, struct str body)
 {
     struct request req;
-    if (prepare(request, &req) && dispatch_unencoded(&bridge->gateway->front->dispatch, &req, out, body) != 0)
+    if (prepare(request, &req) && dispatch_unencoded(bridge->gateway->dispatch, &req, out, body) != 0)
         fail(bridge, request->id, RC_INVALID_PARAMETER, TOO_LARGE);
 }
 
@@ -239,7 +239,7 @@ static void dispatch_paused(struct bridge *bridge, struct bridge_request *reques
     struct request req;
     if (prepare(request, &req)) {
         req.frame = buf_str(frame);
-        if (dispatch_request(&bridge->gateway->front->dispatch, &req) != 0)
+        if (dispatch_request(bridge->gateway->dispatch, &req) != 0)
             fail(bridge, request->id, RC_INVALID_PARAMETER, TOO_LARGE);
     }
     buf_unref(frame);

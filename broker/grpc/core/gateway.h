@@ -23,6 +23,8 @@ struct gateway_hooks {
 
 struct gateway {
     struct front *front;
+    struct rng *rng;
+    struct dispatch *dispatch;
     struct bridge *bridge;
     struct sessions *sessions;
     struct gateway_hooks hooks;

@@ -8,7 +8,6 @@
 
 #include "broker/clients/client_id.h"
 #include "broker/config/settings.h"
-#include "broker/front/front.h"
 #include "broker/grpc/core/bridge.h"
 #include "broker/grpc/core/session_table.h"
 #include "broker/grpc/core/usage.h"

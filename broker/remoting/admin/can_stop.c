@@ -31,12 +31,12 @@ static void decide(const struct question *q, struct str leader_status)
     q->done(q->arg, yes ? NULL : why);
 }
 
-static void decide_as_leader(const struct front *f, const struct question *q)
+static void decide_as_leader(const struct raft_status *raft_status, const struct question *q)
 {
     struct bld text = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&text);
     jw_object(&w);
-    raft_status_put(f, &w, 0);
+    raft_status_put(raft_status, &w, 0);
     jw_end_object(&w);
     struct buf *status = bld_take(&text);
     decide(q, (struct str){(const char *)status->data, status->len});
@@ -70,12 +70,13 @@ static void ask_leader(const struct front *f, const struct gate_role *role, stru
         on_answer(q, rc, NULL, 0);
 }
 
-void can_stop_ask(const struct front *f, can_stop_fn *done, void *arg)
+void can_stop_ask(const struct raft_status *raft_status, can_stop_fn *done, void *arg)
 {
+    const struct front *f = raft_status->f;
     const struct gate_role *role = gate_role(f->gate);
     struct question q = {f->self, done, arg};
     if (role->serving)
-        decide_as_leader(f, &q);
+        decide_as_leader(raft_status, &q);
     else if (dl_node_is_passive(f->node))
         done(arg, NULL);
     else if (role->leader == DL_NOBODY || role->leader == f->self)

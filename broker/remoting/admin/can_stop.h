@@ -8,9 +8,11 @@
 
 #include "broker/context/context.h"
 
+struct raft_status;
+
 /* `why_not` is lent, and NULL for yes. */
 typedef void can_stop_fn(void *arg, const char *why_not);
-/* `done` is called once: before this returns, or within two seconds, which may be after front_stop. */
-void can_stop_ask(const struct front *f, can_stop_fn *done, void *arg);
+/* `done` is called once: before this returns, or within two seconds, which may be after modules_stop. */
+void can_stop_ask(const struct raft_status *raft_status, can_stop_fn *done, void *arg);
 
 #endif

@@ -28,7 +28,7 @@
  * code, and a Normal one could then make itself Super. */
 static bool is_served(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     /* A follower of an older release forwards no user. */
     struct str name = req->identity.user.len > 0 ? req->identity.user : signature_access_key(req->cmd);
     const struct account *user = state_user(f->state, name);
@@ -167,7 +167,7 @@ void handle_user_put(struct request *req)
 
 void handle_user_delete(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char name[ACCOUNT_NAME_MAX + 1];
     Ledgermq__Command__UserDelete del = LEDGERMQ__COMMAND__USER_DELETE__INIT;
     del.name = name;
@@ -244,7 +244,7 @@ void handle_rules_put(struct request *req)
 
 void handle_rules_delete(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!is_served(req))
         return;
     char subject[SUBJECT_SIZE], text[RESOURCE_TEXT_SIZE] = "";
@@ -362,7 +362,7 @@ static bool is_signed_by_super(const struct front *f, const struct remoting_cmd 
 /* For a user that does not exist the answer is a success without a body: Java's copyUser relies on that. */
 void handle_user_get(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char name[ACCOUNT_NAME_MAX + 1];
     if (!is_served(req) || !read_username(req, name))
         return;
@@ -376,7 +376,7 @@ void handle_user_get(struct request *req)
 
 void handle_rules_get(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!is_served(req))
         return;
     char subject[SUBJECT_SIZE];

@@ -27,17 +27,20 @@
 
 struct asking {
     const struct front *f;
+    const struct client_handlers *handlers;
     struct pending *request; /* NULL: the leader asks us */
     struct reply_to reply;
     struct buf *frame;
     struct remoting_cmd cmd; /* in `frame` */
 };
 
-static struct asking *asking_new(const struct request *req, struct pending *kept)
+static struct asking *asking_new(const struct client_handlers *handlers, const struct request *req,
+                                 struct pending *kept)
 {
     struct asking *a = mem_new(1, sizeof *a);
     struct err err;
-    a->f = req->user;
+    a->f = req->context;
+    a->handlers = handlers;
     a->f->counters->askings++;
     a->request = kept;
     a->reply = req->reply;
@@ -136,7 +139,7 @@ static void ask(struct asking *a, struct str body)
     } else if (!c) {
         say_offline(a, RC_CONSUMER_NOT_ONLINE);
     } else if (!a->request && a->cmd.code == RESET_CONSUMER_CLIENT_OFFSET) {
-        push_oneway(a->f->pushes, &c->handle, &out, body);
+        push_oneway(a->handlers->pushes, &c->handle, &out, body);
         reply_ok(&a->reply);
         end(a);
     } else if (c->grpc) {
@@ -146,20 +149,21 @@ static void ask(struct asking *a, struct str body)
                    c->version);
         end(a);
     } else {
-        push_call(a->f->pushes, &c->handle, &out, body, ASK_CLIENT_MS, on_client_answer, a);
+        push_call(a->handlers->pushes, &c->handle, &out, body, ASK_CLIENT_MS, on_client_answer, a);
     }
 }
 
 void handle_ask_for_leader(struct request *req)
 {
-    struct asking *a = asking_new(req, NULL);
+    const struct client_handlers *handlers = req->user;
+    struct asking *a = asking_new(handlers, req, NULL);
     ask(a, a->cmd.body);
 }
 
 /* False: the request was answered. */
 static bool has_room(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (f->counters->askings < ASKINGS_MAX)
         return true;
     reply_code(&req->reply, RC_SYSTEM_BUSY, "%u requests wait for consumers already", ASKINGS_MAX);
@@ -168,8 +172,9 @@ static bool has_room(const struct request *req)
 
 void handle_running_info(struct request *req)
 {
+    const struct client_handlers *handlers = req->user;
     if (has_room(req))
-        ask(asking_new(req, gate_keep(req)), (struct str){NULL, 0});
+        ask(asking_new(handlers, req, gate_keep(req)), (struct str){NULL, 0});
 }
 
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
@@ -192,11 +197,12 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 
 void handle_consume_directly(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct client_handlers *handlers = req->user;
     struct sockaddr_in host;
     uint64_t position;
     if (message_id_parse(remoting_str(req->cmd, "msgId"), &host, &position) != 0)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "msgId is missing or no offset message id");
     else if (has_room(req))
-        fetch_for_client(f->state, f->store, position, on_fetched, asking_new(req, gate_keep(req)));
+        fetch_for_client(handlers->f->state, handlers->f->store, position, on_fetched,
+                         asking_new(handlers, req, gate_keep(req)));
 }

@@ -65,7 +65,7 @@ static void write_queues(struct jw *w, const struct state *s, const struct drain
     put_number(w, "left", d->phase < DRAIN_FOLDING ? left : 0);
 }
 
-static void write_drain(struct jw *w, const struct front *f, const struct drain *d)
+static void write_drain(struct jw *w, const struct admin_handlers *handlers, const struct drain *d)
 {
     jw_object(w);
     put_text(w, "source", d->source->name);
@@ -74,16 +74,16 @@ static void write_drain(struct jw *w, const struct front *f, const struct drain 
     put_text(w, "readers", d->readers);
     put_text(w, "key", d->key);
     put_text(w, "phase", drain_phases[d->phase]);
-    put_text(w, "trouble", drainer_trouble(f->drainer, d));
+    put_text(w, "trouble", drainer_trouble(handlers->drainer, d));
     put_number(w, "targetQueues", d->width);
     put_number(w, "rate", d->rate);
     put_number(w, "startedMs", d->started_ms);
     put_number(w, "copied", d->copied);
     put_number(w, "keyless", d->keyless);
     put_number(w, "expired", d->expired);
-    put_number(w, "unread", state_drain_unread(f->state, d));
-    put_number(w, "clients", count_clients(f, d->group));
-    write_queues(w, f->state, d);
+    put_number(w, "unread", state_drain_unread(handlers->f->state, d));
+    put_number(w, "clients", count_clients(handlers->f, d->group));
+    write_queues(w, handlers->f->state, d);
     jw_end_object(w);
 }
 
@@ -91,10 +91,11 @@ static void write_drain(struct jw *w, const struct front *f, const struct drain 
 
 static bool write_next_drain(struct answer *a)
 {
+    const struct admin_handlers *handlers = a->user;
     const struct drain *d = state_drain_after(a->f->state, str_of(a->last));
     if (d) {
         memcpy(a->last, d->target, sizeof a->last);
-        write_drain(&a->w, a->f, d);
+        write_drain(&a->w, handlers, d);
     } else {
         jw_end_array(&a->w);
     }
@@ -136,7 +137,7 @@ static bool is_ordinary(const struct front *f, const char *topic)
 
 static int read_change(const struct request *req, struct change *c, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct remoting_cmd *q = req->cmd;
     Ledgermq__Command__DrainChange *cmd = &c->cmd;
     ledgermq__command__drain_change__init(cmd);
@@ -165,40 +166,42 @@ static int read_change(const struct request *req, struct change *c, struct err *
     return 0;
 }
 
-static void reply_drain(const struct request *req, const struct drain *d)
+static void reply_drain(const struct admin_handlers *handlers, const struct request *req,
+                        const struct drain *d)
 {
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_array(&w);
-    write_drain(&w, req->user, d);
+    write_drain(&w, handlers, d);
     jw_end_array(&w);
     reply_body(&req->reply, &body);
 }
 
 void handle_drain_change(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct admin_handlers *handlers = req->user;
     struct change c;
     struct drain planned;
     struct err err;
     if (!level_require(req, LEVEL_BACKLOG, "relaying a topic"))
         return;
     int rc = read_change(req, &c, &err);
-    rc = rc != 0 ? rc : state_drain_plan(f->state, &c.cmd, &planned, &err);
+    rc = rc != 0 ? rc : state_drain_plan(handlers->f->state, &c.cmd, &planned, &err);
     if (rc != 0)
         reply_code(&req->reply, rc == ERR_NOT_FOUND ? RC_QUERY_NOT_FOUND : RC_INVALID_PARAMETER, "%s",
                    err.text);
     else if (remoting_bool_or(req->cmd, "dryRun", false))
-        reply_drain(req, &planned);
+        reply_drain(handlers, req, &planned);
     else
-        propose_command(f->proposals, CMD_DRAIN_CHANGE, &c.cmd.base, front_on_topic_put, gate_keep(req));
+        propose_command(handlers->f->proposals, CMD_DRAIN_CHANGE, &c.cmd.base, front_on_topic_put,
+                        gate_keep(req));
 }
 
 /* ---- RESIZE_PLAN ---- */
 
 static void reply_resize(const struct request *req, const struct topic *t, struct resize_plan plan)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct remoting_out out;
     char group[GROUP_NAME_MAX + 1];
     reply_begin(&req->reply, &out, RC_SUCCESS, STR(""));
@@ -214,7 +217,7 @@ static void reply_resize(const struct request *req, const struct topic *t, struc
 
 void handle_resize_plan(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, "topic");
     struct resize_wish wish = {
         read_queues(req->cmd, "readQueueNums"), read_queues(req->cmd, "writeQueueNums"),

@@ -115,10 +115,10 @@ static void kv_delay_levels(const struct front *f, struct jw *w)
     }
 }
 
-static void kv_security(struct jw *w, const struct front *f)
+static void kv_security(struct jw *w, const struct report_handlers *handlers)
 {
     vitals_put_tls(w);
-    jw_put_cstr(w, "auditFailing", audit_is_failing(f->audit) ? "true" : "false");
+    jw_put_cstr(w, "auditFailing", audit_is_failing(handlers->audit) ? "true" : "false");
 }
 
 /* Writes "group,topic;" for each subscription to a topic that this broker group lacks, as far as they fit. */
@@ -152,8 +152,7 @@ static void add_address(void *text, const char *address)
 static void kv_silent_nameservers(struct jw *w, const struct front *f)
 {
     struct bld text = bld_of(FRONT_BODY_MAX);
-    if (f->visit_silent_nameservers)
-        f->visit_silent_nameservers(f->register_arg, add_address, &text);
+    front_visit_silent_nameservers(f, add_address, &text);
     jw_put_str(w, VITALS_SILENT_NAMESERVERS, text.b ? buf_str(text.b) : STR(""));
     bld_drop(&text);
 }
@@ -173,29 +172,31 @@ static void add_if_stranger(void *text, const struct member_status *s)
         bld_fmt(text, "%s;", s->name);
 }
 
-static void kv_members(struct jw *w, const struct front *f, const char *key,
+static void kv_members(struct jw *w, const struct report_handlers *handlers, const char *key,
                        void (*add)(void *text, const struct member_status *s))
 {
     struct bld text = bld_of(FRONT_BODY_MAX);
-    member_status_visit(f, add, &text);
+    member_status_visit(handlers->f, handlers->cluster, add, &text);
     jw_put_str(w, key, text.b ? buf_str(text.b) : STR(""));
     bld_drop(&text);
 }
 
-static void kv_catalogue(struct jw *w, const struct front *f)
+static void kv_catalogue(struct jw *w, const struct report_handlers *handlers)
 {
-    kv_members(w, f, "membersNotCurrent", add_if_not_current);
-    kv_members(w, f, KEY_STRANGERS, add_if_stranger);
-    const struct difference_counts *counts = difference_counter_read(cluster_difference_counter(f->cluster));
+    kv_members(w, handlers, "membersNotCurrent", add_if_not_current);
+    kv_members(w, handlers, KEY_STRANGERS, add_if_stranger);
+    const struct difference_counts *counts =
+        difference_counter_read(cluster_difference_counter(handlers->cluster));
     jw_put_u64_text(w, "catalogueDifferences", counts->named_count + counts->accounts + counts->others);
 }
 
-static void kv_vitals(struct jw *w, const struct front *f)
+static void kv_vitals(struct jw *w, const struct report_handlers *handlers)
 {
+    const struct front *f = handlers->f;
     const char *why = "";
     vitals_put_process(w, (uint64_t)f->settings->conns_max);
     jw_put_u64_text(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
-    jw_put_cstr(w, "diskFull", disk_space_is_short(f->disk_space, &why) ? why : "");
+    jw_put_cstr(w, "diskFull", disk_space_is_short(handlers->disk_space, &why) ? why : "");
     kv_silent_nameservers(w, f);
     if (gate_role(f->gate)->serving)
         kv_absent_topics(w, f);
@@ -224,17 +225,17 @@ static const char *const zero_keys[] = {
 };
 static const char *const zero_rate_keys[] = {"timerEnqueueTps", "timerDequeueTps"};
 
-static void write_rates(const struct front *f, struct jw *w)
+static void write_rates(const struct report_handlers *handlers, struct jw *w)
 {
-    kv_rates(w, "putTps", &f->rates->put);
-    kv_rates(w, "getTransferedTps", &f->rates->get); /* 4.9 spells it so */
-    kv_rates(w, "getTransferredTps", &f->rates->get);
-    kv_rates(w, "getTotalTps", &f->rates->pulls);
-    kv_rates(w, "getFoundTps", &f->rates->pulls);
-    jw_put_u64_text(w, "msgPutTotalYesterdayMorning", f->rates->put.yesterday);
-    jw_put_u64_text(w, "msgPutTotalTodayMorning", f->rates->put.today);
-    jw_put_u64_text(w, "msgGetTotalYesterdayMorning", f->rates->get.yesterday);
-    jw_put_u64_text(w, "msgGetTotalTodayMorning", f->rates->get.today);
+    kv_rates(w, "putTps", &handlers->rates->put);
+    kv_rates(w, "getTransferedTps", &handlers->rates->get); /* 4.9 spells it so */
+    kv_rates(w, "getTransferredTps", &handlers->rates->get);
+    kv_rates(w, "getTotalTps", &handlers->rates->pulls);
+    kv_rates(w, "getFoundTps", &handlers->rates->pulls);
+    jw_put_u64_text(w, "msgPutTotalYesterdayMorning", handlers->rates->put.yesterday);
+    jw_put_u64_text(w, "msgPutTotalTodayMorning", handlers->rates->put.today);
+    jw_put_u64_text(w, "msgGetTotalYesterdayMorning", handlers->rates->get.yesterday);
+    jw_put_u64_text(w, "msgGetTotalTodayMorning", handlers->rates->get.today);
     jw_put_cstr(w, "remainHowManyDataToFlush", "0 B");
     jw_put_cstr(w, "getMissTps", "0.0 0.0 0.0");
     for (size_t i = 0; i < sizeof zero_keys / sizeof zero_keys[0]; i++)
@@ -245,7 +246,8 @@ static void write_rates(const struct front *f, struct jw *w)
 
 void handle_runtime_info(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     struct dl_store_view log;
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
@@ -253,7 +255,7 @@ void handle_runtime_info(struct request *req)
     jw_object(&w);
     jw_put_object(&w, "table");
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
-    jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(f));
+    jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(handlers->address_clients));
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
     jw_put_cstr(&w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
     jw_put_cstr(&w, "clusterIdSetting",
@@ -262,25 +264,23 @@ void handle_runtime_info(struct request *req)
     jw_put_cstr(&w, "brokerActive", gate_role(f->gate)->serving ? "true" : "false");
     for (enum exposure how = 0; how < EXPOSURES; how++)
         jw_put_cstr(&w, exposure_words[how].figure, is_exposed(f->settings, how) ? "true" : "false");
-    write_rates(f, &w);
+    write_rates(handlers, &w);
     kv_disk(f, &w);
-    retention_put_info(f->retention, &w);
-    if (f->put_archive_info)
-        f->put_archive_info(f->archive_arg, &w);
+    retention_put_info(handlers->retention, &w);
+    f->raise(f, &(struct front_event){EVENT_RUNTIME_INFO, .table = &w});
     jw_put_u64_text(&w, "historyChangedTime", dl_epoch_of(state_place(f->state).term) * 1000);
     jw_put_u64_text(&w, "pullsSentBack", metric_get(&f->counters->readers_sent_back));
-    kv_security(&w, f);
+    kv_security(&w, handlers);
     bool wants_others = remoting_bool_or(req->cmd, "otherServers", false);
     if (remoting_bool_or(req->cmd, VITALS_FIELD, false))
-        kv_vitals(&w, f);
+        kv_vitals(&w, handlers);
     else if (wants_others)
         kv_silent_nameservers(&w, f);
     if (wants_others && gate_role(f->gate)->serving)
-        kv_catalogue(&w, f);
+        kv_catalogue(&w, handlers);
     uint64_t earliest_ms = state_earliest_ms(f->state);
     jw_put_u64_text(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     jw_put_u64_text(&w, "bootTimestamp", f->started_ms);
-    jw_put_u64_text(&w, "lastBackupTime", f->last_backup_ms ? *f->last_backup_ms : 0);
     kv_runtime(&w, clock_wall_ms() - f->started_ms);
     kv_sends(f, &w);
     kv_delay_levels(f, &w);
@@ -317,17 +317,24 @@ static void put_local_address(const union addr *client, struct bld *text)
     close(fd);
 }
 
+static void print_metrics(void *arg, struct bld *out)
+{
+    const struct front *f = arg;
+    f->raise(f, &(struct front_event){EVENT_METRICS, .metrics = out});
+}
+
 void handle_get_config(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     if (diagnostics_are_asked(req->cmd)) {
-        struct bld body = diagnostics_make(f->print_metrics, f->ready_arg);
+        struct bld body = diagnostics_make(print_metrics, req->context);
         reply_body(&req->reply, &body);
         return;
     }
     bool serving = gate_role(f->gate)->serving;
     struct bld text = bld_of(FRONT_BODY_MAX), version = bld_of(256);
-    struct buf *properties = conf_properties(f->conf);
+    struct buf *properties = conf_properties(handlers->conf);
     bld_bytes(&text, properties->data, properties->len);
     bld_fmt(&text, "brokerId=%lld\nbrokerRole=%s\n", serving ? 0ll : (long long)f->self,
             serving ? "SYNC_MASTER" : "SLAVE");
@@ -355,7 +362,7 @@ void handle_clean(struct request *req)
 
 void handle_delete_expired(struct request *req)
 {
-    const struct front *f = req->user;
-    retention_now(f->retention);
+    const struct report_handlers *handlers = req->user;
+    retention_now(handlers->retention);
     reply_ok(&req->reply);
 }

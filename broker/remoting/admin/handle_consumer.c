@@ -97,7 +97,7 @@ static bool write_connection(struct answer *a)
 
 static void answer_connections(const struct request *req, const struct client_group *g)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct connections *c = answer_new(req, sizeof *c, write_connection);
     memcpy(c->group, g->name, sizeof c->group);
     clients_walk_members(f->clients, g, &c->answer.walk);
@@ -106,7 +106,7 @@ static void answer_connections(const struct request *req, const struct client_gr
 
 void handle_consumer_connections(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str name = remoting_str(req->cmd, "consumerGroup");
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, name);
     if (g)
@@ -162,7 +162,7 @@ static bool read_member(struct rd *r, struct str *group, struct client *c, bool 
 
 void handle_producer_members(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str only = remoting_str(req->cmd, "producerGroup");
     bool ipv6 = remoting_bool_or(req->cmd, FIELD_IPV6, false);
     bool grpc = remoting_bool_or(req->cmd, FIELD_GRPC, false);
@@ -220,12 +220,13 @@ static bool on_members(void *ctx, const struct remoting_cmd *answer)
 }
 
 /* Of one group, or of all (""). `begin` is called when the other replicas have answered. */
-static void find_producers(const struct request *req, struct str group, void (*begin)(struct producers *p))
+static void find_producers(const struct client_handlers *handlers, const struct request *req,
+                           struct str group, void (*begin)(struct producers *p))
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct producers *p = answer_new(req, sizeof *p, NULL);
     p->answer.release = release_producers;
-    p->others = clients_new(f->loop, f->settings, f->state, f->pushes);
+    p->others = clients_new(f->loop, f->settings, f->state, handlers->pushes);
     p->begin = begin;
     (void)str_copy(group, p->group, sizeof p->group); /* too long: nobody has this name */
     struct remoting_out out;
@@ -272,7 +273,8 @@ static void begin_one_group(struct producers *p)
 
 void handle_producer_connections(struct request *req)
 {
-    find_producers(req, remoting_str(req->cmd, "producerGroup"), begin_one_group);
+    const struct client_handlers *handlers = req->user;
+    find_producers(handlers, req, remoting_str(req->cmd, "producerGroup"), begin_one_group);
 }
 
 /* ---- 328: all producers ---- */
@@ -327,14 +329,15 @@ static void begin_all_groups(struct producers *p)
 
 void handle_all_producers(struct request *req)
 {
-    find_producers(req, STR(""), begin_all_groups);
+    const struct client_handlers *handlers = req->user;
+    find_producers(handlers, req, STR(""), begin_all_groups);
 }
 
 /* ---- 345 ---- */
 
 void handle_subscription(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str group = remoting_str(req->cmd, "group"), topic = remoting_str(req->cmd, "topic");
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
     const struct subscription *s = g ? clients_subscription(g, topic) : NULL;

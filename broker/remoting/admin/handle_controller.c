@@ -30,14 +30,14 @@ static const char *address_of(const struct dl_members *members, uint32_t i, char
 
 static void refuse_other_group(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     reply_code(&req->reply, RC_INVALID_PARAMETER, "each group is its own controller: this is that of %s only",
                f->settings->broker_name);
 }
 
 void handle_controller_metadata(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char self[16], address[ADDRESS_SIZE];
     snprintf(self, sizeof self, "n%u", f->self - 1);
     struct bld list = bld_of(FRONT_BODY_MAX);
@@ -57,12 +57,13 @@ void handle_controller_metadata(struct request *req)
 
 /* ---- 1006 ---- */
 
-static void write_replicas(const struct front *f, struct jw *w, bool in_sync)
+static void write_replicas(const struct report_handlers *handlers, struct jw *w, bool in_sync)
 {
+    const struct front *f = handlers->f;
     jw_put_array(w, in_sync ? "inSyncReplicas" : "notInSyncReplicas");
     for (uint32_t i = 0; i < f->members->count; i++) {
         dl_peer_t id = f->members->id[i];
-        if ((id == f->self || suggest_is_fit(f, id)) != in_sync)
+        if ((id == f->self || suggest_is_fit(f, handlers->replica_drain, id)) != in_sync)
             continue;
         char address[ADDRESS_SIZE];
         jw_object(w);
@@ -87,7 +88,8 @@ static bool names_only_us(const struct front *f, struct str list)
 
 void handle_sync_state(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     if (!names_only_us(f, req->cmd->body)) {
         refuse_other_group(req);
         return;
@@ -101,8 +103,8 @@ void handle_sync_state(struct request *req)
     jw_put_cstr(&w, "masterAddress", f->address);
     jw_put_u64(&w, "masterEpoch", master_epoch(f));
     jw_put_u64(&w, "syncStateSetEpoch", master_epoch(f));
-    write_replicas(f, &w, true);
-    write_replicas(f, &w, false);
+    write_replicas(handlers, &w, true);
+    write_replicas(handlers, &w, false);
     jw_end_object(&w);
     jw_end_object(&w);
     jw_end_object(&w);
@@ -113,7 +115,7 @@ void handle_sync_state(struct request *req)
 
 static void reply_elected(const struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     remoting_put_i64(&out, "masterBrokerId", f->self);
@@ -126,7 +128,8 @@ static void reply_elected(const struct request *req)
 /* The request waits during the hand-over, as any write does. Then it goes to the new leader, which says "done". */
 void handle_elect_master(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     const struct pending *p = req->kept;
     int64_t id = remoting_i64_or(req->cmd, "brokerId", -1);
     if (!str_is(remoting_str(req->cmd, "brokerName"), f->settings->broker_name))
@@ -134,7 +137,8 @@ void handle_elect_master(struct request *req)
     else if (id == f->self)
         reply_elected(req);
     else if (id > 0 && id <= INT32_MAX && loop_now_ms(f->loop) < p->deadline_ms &&
-             suggest_is_fit(f, (dl_peer_t)id) && dl_node_transfer(f->node, (dl_peer_t)id) == 0)
+             suggest_is_fit(f, handlers->replica_drain, (dl_peer_t)id) &&
+             dl_node_transfer(f->node, (dl_peer_t)id) == 0)
         gate_again(gate_keep(req));
     else
         reply_code(&req->reply, RC_SYSTEM_ERROR,

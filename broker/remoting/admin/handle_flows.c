@@ -60,17 +60,16 @@ static bool read_key(const struct front *f, const struct statistic *s, struct st
     return t != NULL;
 }
 
-static void answer_statistic(const struct request *req, const struct statistic *s, uint32_t topic_uid,
-                             struct str group)
+static void answer_statistic(const struct report_handlers *handlers, const struct request *req,
+                             const struct statistic *s, uint32_t topic_uid, struct str group)
 {
     static const char *const keys[METER_SPANS] = {"statsMinute", "statsHour", "statsDay"};
-    const struct front *f = req->user;
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
-    (void)flows_catch_up(f->flows);
+    (void)flows_catch_up(handlers->flows);
     jw_object(&w);
     for (enum meter_span span = 0; span < METER_SPANS; span++) {
-        struct reading r = flows_read(f->flows, topic_uid, group, span);
+        struct reading r = flows_read(handlers->flows, topic_uid, group, span);
         uint64_t sum = s->in_bytes ? r.sum.bytes : r.sum.messages;
         jw_put_object(&w, keys[span]);
         jw_key(&w, "avgpt");
@@ -86,12 +85,13 @@ static void answer_statistic(const struct request *req, const struct statistic *
 
 void handle_stats_data(struct request *req)
 {
+    const struct report_handlers *handlers = req->user;
     struct str name = remoting_str(req->cmd, "statsName"), key = remoting_str(req->cmd, "statsKey"), group;
     uint32_t topic_uid;
     for (size_t i = 0; i < sizeof statistics / sizeof statistics[0]; i++) {
         if (str_is(name, statistics[i].name) &&
-            read_key(req->user, &statistics[i], key, &topic_uid, &group)) {
-            answer_statistic(req, &statistics[i], topic_uid, group);
+            read_key(req->context, &statistics[i], key, &topic_uid, &group)) {
+            answer_statistic(handlers, req, &statistics[i], topic_uid, group);
             return;
         }
     }
@@ -142,14 +142,14 @@ static bool end_page(struct page *p, bool more)
     return false;
 }
 
-static uint64_t rate_of(const struct front *f, const struct topic *t, struct str group)
+static uint64_t rate_of(const struct report_handlers *handlers, const struct topic *t, struct str group)
 {
-    return (uint64_t)(1000 * reading_tps(flows_read(f->flows, t->uid, group, METER_MINUTE)));
+    return (uint64_t)(1000 * reading_tps(flows_read(handlers->flows, t->uid, group, METER_MINUTE)));
 }
 
-static uint64_t in_a_day(const struct front *f, const struct topic *t, struct str group)
+static uint64_t in_a_day(const struct report_handlers *handlers, const struct topic *t, struct str group)
 {
-    return flows_read(f->flows, t->uid, group, METER_DAY).sum.messages;
+    return flows_read(handlers->flows, t->uid, group, METER_DAY).sum.messages;
 }
 
 static void write_wishes(struct answer *a, const struct client_group *g)
@@ -211,11 +211,12 @@ static bool write_setup(struct answer *a)
 
 static bool write_places(struct answer *a)
 {
+    const struct report_handlers *handlers = a->user;
     struct page *p = (struct page *)a;
     const struct topic *t = state_topic(a->f->state, str_of(a->last));
     uint32_t count = t ? retired_queues_to_count(a->f->state, str_of(p->group), t) : 0;
     for (uint32_t i = 0; i < LAG_QUEUES_AT_ONCE && p->queue_id < count; i++) {
-        struct lag lag = lag_of(a->f, str_of(p->group), t, p->queue_id);
+        struct lag lag = lag_of(handlers->group_progress, str_of(p->group), t, p->queue_id);
         const char *holder = state_lock_holder(a->f->state, str_of(a->last), p->queue_id++, str_of(p->group));
         if (lag.place.known || lag.client || holder)
             change_write(a->w.out, &(struct change){CHANGE_PLACE, str_of(lag.client), .place = lag.place});
@@ -229,17 +230,19 @@ static bool write_places(struct answer *a)
 
 static void write_reader(struct page *p, const struct topic *t, struct str group)
 {
-    const struct front *f = p->answer.f;
-    struct change c = {CHANGE_READER, group, .reader = {rate_of(f, t, group), in_a_day(f, t, group)}};
+    const struct report_handlers *handlers = p->answer.user;
+    struct change c = {CHANGE_READER, group,
+                       .reader = {rate_of(handlers, t, group), in_a_day(handlers, t, group)}};
     change_write(p->answer.w.out, &c);
     ENSURE(str_copy(group, p->group, sizeof p->group));
 }
 
 static bool next_lite_group(struct answer *a)
 {
+    const struct report_handlers *handlers = a->user;
     struct page *p = (struct page *)a;
     const struct topic *t = state_topic(a->f->state, str_of(a->last));
-    const struct lite_lag *lag = t ? lite_lag_after(a->f, t->uid, p->group) : NULL;
+    const struct lite_lag *lag = t ? lite_lag_after(handlers->lite, t->uid, p->group) : NULL;
     if (!lag || lag->topic_uid != t->uid) {
         a->next = next_topic;
         return p->bytes_max > a->w.out->b->len || end_page(p, true);
@@ -314,11 +317,13 @@ static uint32_t traits_of(const struct topic *t)
 
 static void write_topic(struct page *p, const struct topic *t)
 {
+    const struct report_handlers *handlers = p->answer.user;
     const struct front *f = p->answer.f;
-    struct amount day = flows_read(f->flows, t->uid, FLOWS_IN, METER_DAY).sum;
-    struct change c = {
-        CHANGE_TOPIC, str_of(t->name),
-        .topic = {.queues = count_queues(f, t), .rate = rate_of(f, t, FLOWS_IN), .in_a_day = day.messages}};
+    struct amount day = flows_read(handlers->flows, t->uid, FLOWS_IN, METER_DAY).sum;
+    struct change c = {CHANGE_TOPIC, str_of(t->name),
+                       .topic = {.queues = count_queues(f, t),
+                                 .rate = rate_of(handlers, t, FLOWS_IN),
+                                 .in_a_day = day.messages}};
     c.topic.type = topic_type_of(c.name, front_is_system_topic(f, c.name), t->order, str_of(t->attributes));
     c.topic.traits = traits_of(t);
     c.topic.kept_minutes = (uint64_t)reserve_kept_minutes(t->reserve_minutes, t->is_compacted);
@@ -330,9 +335,10 @@ static void write_topic(struct page *p, const struct topic *t)
 
 static bool next_topic(struct answer *a)
 {
+    const struct report_handlers *handlers = a->user;
     struct page *p = (struct page *)a;
     const struct topic *topics[TOPICS_AT_ONCE];
-    bool any_changed = flows_next_change(a->f->flows) > p->since;
+    bool any_changed = flows_next_change(handlers->flows) > p->since;
     uint32_t count =
         any_changed ? state_topics_after(a->f->state, str_of(a->last), topics, TOPICS_AT_ONCE) : 0;
     if (count == 0) {
@@ -341,10 +347,10 @@ static bool next_topic(struct answer *a)
         return true;
     }
     uint32_t i = 0;
-    while (i + 1 < count && !flows_changed(a->f->flows, topics[i]->uid, p->since))
+    while (i + 1 < count && !flows_changed(handlers->flows, topics[i]->uid, p->since))
         i++;
     memcpy(a->last, topics[i]->name, topics[i]->name_len + 1);
-    if (flows_changed(a->f->flows, topics[i]->uid, p->since))
+    if (flows_changed(handlers->flows, topics[i]->uid, p->since))
         write_topic(p, topics[i]);
     return true;
 }
@@ -362,6 +368,7 @@ static void write_notice(struct answer *a, const struct notice *n)
 
 static void begin_pass(struct page *p, struct change *begin)
 {
+    const struct report_handlers *handlers = p->answer.user;
     const struct front *f = p->answer.f;
     uint64_t term = gate_role(f->gate)->term, notices = state_notice_count(f->state);
     bool goes_on = p->term == term && notices - p->notices <= NOTICES_KEPT;
@@ -372,20 +379,21 @@ static void begin_pass(struct page *p, struct change *begin)
         write_notice(&p->answer, state_notice(f->state, i));
     p->term = term;
     p->notices = notices;
-    p->next_since = flows_next_change(f->flows);
+    p->next_since = flows_next_change(handlers->flows);
 }
 
 static bool begin_page(struct answer *a)
 {
+    const struct report_handlers *handlers = a->user;
     struct page *p = (struct page *)a;
-    if (flows_catch_up(a->f->flows))
+    if (flows_catch_up(handlers->flows))
         return true;
     struct patience patience = lag_patience(a->f);
     struct change c = {CHANGE_BEGIN, .begin = {.now_ms = clock_wall_ms(),
                                                .stuck_after_ms = patience.stuck_ms,
                                                .nobody_after_ms = patience.nobody_ms,
                                                .slow_after_ms = patience.slow_ms}};
-    const struct agreement *agreed = retention_agreement(a->f->retention);
+    const struct agreement *agreed = retention_agreement(handlers->retention);
     c.begin.has_retention = 1;
     c.begin.log_hours = agreement_value(agreed, KEEP_LOG_HOURS);
     c.begin.has_archive = state_archive(a->f->state)->head.origin != 0;

@@ -24,7 +24,7 @@
 /* One of several that `joint` answers for; NULL: the only one. */
 static void propose_group(const struct request *req, const struct json *config, struct joint *joint)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct group *old = state_group(f->state, json_get_str(config, "groupName"));
     struct bld text = bld_of(MERGED_JSON_MAX);
     struct jw w = jw_of(&text);
@@ -62,7 +62,7 @@ static const char *config_fault(const struct json *config)
 /* False: the request was answered. */
 static bool check_config(const struct request *req, const struct json *config)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const char *fault = config_fault(config);
     const struct group *old = fault ? NULL : state_group(f->state, json_get_str(config, "groupName"));
     struct err err;
@@ -131,7 +131,7 @@ void handle_group_delete(struct request *req)
 /* One wrong name refuses the whole list. */
 static void delete_list(const struct request *req, const struct json *list, bool clean_offsets)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char name[GROUP_NAME_MAX + 1];
     for (const struct json *n = list->first; n; n = n->next) {
         if (!str_copy(json_str(n), name, sizeof name) || !name[0]) {
@@ -218,7 +218,7 @@ static bool write_group(struct answer *a)
 
 void handle_groups_all(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (paging_answer(req, &paged_groups))
         return;
     struct answer *a = answer_new(req, sizeof *a, write_group);
@@ -230,7 +230,7 @@ void handle_groups_all(struct request *req)
  * Our own programs send it to learn whether a group exists. */
 static bool is_first_use(const struct request *req, struct str name)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     bool is_consumer =
         !client_is_ours(req->reply.library) || remoting_str(req->cmd, FIELD_LITE_PARENT).len > 0;
     return is_consumer && group_name_ok(name) && front_may_use_group(f, name) &&
@@ -239,7 +239,7 @@ static bool is_first_use(const struct request *req, struct str name)
 
 void handle_group_get(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str name = remoting_str(req->cmd, "group");
     if (!state_group(f->state, name) && !is_first_use(req, name)) {
         reply_code(&req->reply, RC_SUBSCRIPTION_GROUP_NOT_EXIST, "group %.*s does not exist", (int)name.len,

@@ -28,8 +28,9 @@ static void write_address(const struct dl_members *members, struct jw *w, dl_pee
     jw_cstr(w, address);
 }
 
-static void write_as_leader(const struct front *f, struct jw *w, int64_t end)
+static void write_as_leader(const struct report_handlers *handlers, struct jw *w, int64_t end)
 {
+    const struct front *f = handlers->f;
     uint32_t in_sync = 0;
     jw_put_array(w, "haConnectionInfo");
     for (uint32_t i = 0; i < f->members->count; i++) {
@@ -38,7 +39,7 @@ static void write_as_leader(const struct front *f, struct jw *w, int64_t end)
         if (id == f->self || !dl_node_peer_view(f->node, id, &view))
             continue;
         int64_t acknowledged = position_of(f, view.match + 1);
-        bool fit = suggest_is_fit(f, id);
+        bool fit = suggest_is_fit(f, handlers->replica_drain, id);
         in_sync += fit;
         jw_object(w);
         jw_key(w, "addr");
@@ -67,7 +68,8 @@ static void write_as_follower(const struct front *f, struct jw *w, int64_t end)
 
 void handle_ha_status(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     bool leads = gate_role(f->gate)->serving;
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
@@ -76,7 +78,7 @@ void handle_ha_status(struct request *req)
     jw_object(&w);
     jw_put_bool(&w, "master", leads);
     if (leads)
-        write_as_leader(f, &w, (int64_t)log.end_pos);
+        write_as_leader(handlers, &w, (int64_t)log.end_pos);
     else
         write_as_follower(f, &w, (int64_t)log.end_pos);
     jw_end_object(&w);

@@ -169,7 +169,7 @@ static void put_groups(const struct front *f, struct jw *w, const struct message
 /* `then`: gate_end or gate_again. */
 static void finish(struct inquiry *q, void (*then)(struct pending *p))
 {
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     f->counters->inquiries--;
     then(q->request);
     buf_unref(q->bytes);
@@ -179,7 +179,7 @@ static void finish(struct inquiry *q, void (*then)(struct pending *p))
 static void on_located(void *arg, const struct record_head *head)
 {
     struct inquiry *q = arg;
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     if (!gate_can_read(f->gate)) { /* not any more: the next leader knows */
         finish(q, gate_again);
         return;
@@ -216,7 +216,7 @@ static dl_pos_t log_position_of(const struct front *f, const struct message *m)
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     struct inquiry *q = arg;
-    const struct front *f = q->request->user;
+    const struct front *f = q->request->context;
     if (!gate_can_read(f->gate)) {
         finish(q, gate_again);
     } else if (err) {
@@ -234,7 +234,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 
 void handle_message_facts(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t position = remoting_i64_or(req->cmd, "position", -1);
     if (position < 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "position is missing or no number");
@@ -251,12 +251,12 @@ void handle_message_facts(struct request *req)
 
 /* ---- MESSAGE_RECENT ---- */
 
-static void put_pulls(const struct front *f, struct jw *w, const struct topic *t, uint32_t queue_id,
-                      uint64_t offset)
+static void put_pulls(const struct report_handlers *handlers, struct jw *w, const struct topic *t,
+                      uint32_t queue_id, uint64_t offset)
 {
     struct recent_pull pulls[LISTED_MAX + 1];
-    uint32_t count = t ? recent_pulls(f->recent, t->uid, queue_id, offset, pulls, LISTED_MAX + 1) : 0;
-    jw_put_u64(w, "since", count > LISTED_MAX ? pulls[--count].time_ms : recent_since_ms(f->recent));
+    uint32_t count = t ? recent_pulls(handlers->recent, t->uid, queue_id, offset, pulls, LISTED_MAX + 1) : 0;
+    jw_put_u64(w, "since", count > LISTED_MAX ? pulls[--count].time_ms : recent_since_ms(handlers->recent));
     jw_put_array(w, "pulls");
     while (count-- > 0) {
         jw_object(w);
@@ -271,23 +271,23 @@ static void put_pulls(const struct front *f, struct jw *w, const struct topic *t
 
 void handle_message_recent(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
     int64_t queue_id = remoting_i64_or(req->cmd, "queueId", -1);
     int64_t offset = remoting_i64_or(req->cmd, "queueOffset", -1);
     if (queue_id < 0 || queue_id >= QUEUES_MAX || offset < 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "queueId or queueOffset is missing or out of range");
         return;
     }
-    uint64_t commit_ms = recent_commit_ms(f->recent, (dl_index_t)remoting_i64_or(req->cmd, "index", 0),
+    uint64_t commit_ms = recent_commit_ms(handlers->recent, (dl_index_t)remoting_i64_or(req->cmd, "index", 0),
                                           (dl_term_t)remoting_i64_or(req->cmd, "term", 0));
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    put_text(&w, "replica", str_of(f->address));
+    put_text(&w, "replica", str_of(handlers->f->address));
     if (commit_ms > 0)
         jw_put_u64(&w, "commitTime", commit_ms);
-    put_pulls(f, &w, state_topic(f->state, remoting_str(req->cmd, "topic")), (uint32_t)queue_id,
-              (uint64_t)offset);
+    put_pulls(handlers, &w, state_topic(handlers->f->state, remoting_str(req->cmd, "topic")),
+              (uint32_t)queue_id, (uint64_t)offset);
     jw_end_object(&w);
     reply_body(&req->reply, &body);
 }

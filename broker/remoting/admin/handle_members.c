@@ -74,7 +74,7 @@ static void say_what_is_next(const struct front *f, const struct dl_change *chan
 
 void handle_raft_members(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct dl_change change = {0};
     struct err err;
     bool done = false;

@@ -43,34 +43,34 @@ static void on_newest_time(void *arg, uint64_t wall_ms)
     finish(a);
 }
 
-static void put_drain(const struct front *f, struct jw *w)
+static void put_drain(const struct report_handlers *handlers, struct jw *w)
 {
     char why[REPLICA_DRAIN_TEXT_MAX];
-    bool is_complete = replica_drain_is_complete(f->replica_drain, why);
+    bool is_complete = replica_drain_is_complete(handlers->replica_drain, why);
     jw_put_bool(w, "drained", is_complete);
     if (!is_complete)
         jw_put_cstr(w, "notDrained", why);
-    jw_put_bool(w, "drainEnded", !replica_drain_is_on(f->replica_drain, f->self));
-    jw_put_u64(w, "drainClients", replica_drain_count_clients(f->replica_drain));
+    jw_put_bool(w, "drainEnded", !replica_drain_is_on(handlers->replica_drain, handlers->f->self));
+    jw_put_u64(w, "drainClients", replica_drain_count_clients(handlers->replica_drain));
 }
 
 void handle_raft_status(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
     struct status_answer *a = mem_new(1, sizeof *a);
     *a = (struct status_answer){.reply = req->reply, .body = bld_of(FRONT_BODY_MAX)};
     a->w = jw_of(&a->body);
     jw_object(&a->w);
-    raft_status_put(f, &a->w,
+    raft_status_put(handlers->raft_status, &a->w,
                     (remoting_bool_or(req->cmd, "history", false) ? RAFT_STATUS_HISTORY : 0u) |
                         (remoting_bool_or(req->cmd, "load", false) ? RAFT_STATUS_LOAD : 0u));
     if (remoting_bool_or(req->cmd, "drained", false))
-        put_drain(f, &a->w);
+        put_drain(handlers, &a->w);
     /* A forwarded request has to be answered before its handler returns. */
     if (!req->origin && remoting_bool_or(req->cmd, "canStop", false))
-        can_stop_ask(f, on_can_stop, a);
+        can_stop_ask(handlers->raft_status, on_can_stop, a);
     else if (!req->origin && remoting_bool_or(req->cmd, "newestTime", false))
-        newest_time_find(f, on_newest_time, a);
+        newest_time_find(handlers->f, on_newest_time, a);
     else
         finish(a);
 }
@@ -78,15 +78,17 @@ void handle_raft_status(struct request *req)
 /* `to` is the number in dLegerSelfId; -1 or nothing: whoever has the most of the log. */
 void handle_raft_transfer(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
+    const struct front *f = handlers->f;
     int64_t to = remoting_i64_or(req->cmd, "to", -1);
     int rc = to < -1 || to > 1000000 ? ERR_INVALID
                                      : dl_node_transfer(f->node, to < 0 ? DL_NOBODY : (dl_peer_t)to + 1);
     struct dl_peer_view peer;
     if (rc == ERR_AGAIN && to >= 0 && dl_node_peer_view(f->node, (dl_peer_t)to + 1, &peer) && peer.is_barred)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "n%lld is %s", (long long)to,
-                   replica_drain_is_on(f->replica_drain, (dl_peer_t)to + 1) ? "drained"
-                                                                            : "in one of barredLeaderZones");
+                   replica_drain_is_on(handlers->replica_drain, (dl_peer_t)to + 1)
+                       ? "drained"
+                       : "in one of barredLeaderZones");
     else if (rc == ERR_INVALID || (to >= 0 && members_is_standby(f->members, (dl_peer_t)to + 1)))
         reply_code(&req->reply, RC_INVALID_PARAMETER, "n%lld is not another voter of this group",
                    (long long)to);
@@ -98,6 +100,7 @@ void handle_raft_transfer(struct request *req)
 
 struct drain_request {
     const struct front *f;
+    const struct report_handlers *handlers;
     struct reply_to reply;
 };
 
@@ -107,7 +110,7 @@ static void begin_drain(void *arg, const char *why_not)
     if (why_not || r->f->stopped) {
         reply_code(&r->reply, RC_SYSTEM_ERROR, "%s", why_not ? why_not : "this broker ends");
     } else {
-        replica_drain_set(r->f->replica_drain, true);
+        replica_drain_set(r->handlers->replica_drain, true);
         reply_ok(&r->reply);
     }
     free(r);
@@ -122,15 +125,17 @@ static bool is_at_group_port(const struct front *f, const struct request *req)
 
 void handle_drain_replica(struct request *req)
 {
-    const struct front *f = req->user;
-    if (req->origin || is_at_group_port(f, req)) {
+    const struct report_handlers *handlers = req->user;
+    if (req->origin || is_at_group_port(handlers->f, req)) {
         reply_code(&req->reply, RC_INVALID_PARAMETER,
                    "a drain needs the replica's own address, not the group address");
     } else if (remoting_bool_or(req->cmd, "cancel", false)) {
-        replica_drain_set(f->replica_drain, false);
+        replica_drain_set(handlers->replica_drain, false);
         reply_ok(&req->reply);
     } else {
-        can_stop_ask(f, begin_drain,
-                     mem_copy(&(struct drain_request){f, req->reply}, sizeof(struct drain_request)));
+        can_stop_ask(
+            handlers->raft_status, begin_drain,
+            mem_copy(&(struct drain_request){.f = handlers->f, .handlers = handlers, .reply = req->reply},
+                     sizeof(struct drain_request)));
     }
 }

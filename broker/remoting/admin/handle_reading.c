@@ -43,7 +43,7 @@ static void on_ban(struct pending *p, int err, const struct dl_entry *e, const s
 /* Without the field "readable" it only asks. */
 void handle_group_forbidden(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1];
     if (!str_copy(remoting_str(req->cmd, "group"), group, sizeof group) ||
         !str_copy(remoting_str(req->cmd, "topic"), topic, sizeof topic) || !group[0] || !topic[0]) {
@@ -65,7 +65,7 @@ void handle_group_forbidden(struct request *req)
 
 static void set_mode(struct request *req, const struct json *body)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str mode = json_get_str(body, "mode"), topic = json_get_str(body, "topic");
     const struct topic *t = state_topic(f->state, topic);
     const struct group *g;
@@ -125,7 +125,7 @@ static void write_mode(struct jw *w, const struct request_mode *mode)
 /* The response lists the modes by topic, and the table has them by group. */
 void handle_consume_modes(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint32_t count = 0;
     while (state_request_mode_at(f->state, count))
         count++;

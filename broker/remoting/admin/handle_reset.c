@@ -109,37 +109,40 @@ static int add_listed(struct reset *r, const struct topic *t, struct str body, s
 }
 
 /* A queue on which the source has no offset is left as it is. */
-static int add_cloned(struct reset *r, const struct topic *t, struct str source, struct err *err)
+static int add_cloned(const struct admin_handlers *handlers, struct reset *r, const struct topic *t,
+                      struct str source, struct err *err)
 {
     int rc = 0;
     for (uint32_t id = 0; id < t->queue_count && rc == 0; id++) {
         uint64_t offset;
-        if (gather_offset(r->f->gather, source, str_of(t->name), id, &offset) == 0)
+        if (gather_offset(handlers->gather, source, str_of(t->name), id, &offset) == 0)
             rc = reset_add(r, t, id, (int64_t)offset, err);
     }
     return rc;
 }
 
 /* All topics but those for retries, which no other group reads. */
-static int add_all_cloned(struct reset *r, struct str source, struct err *err)
+static int add_all_cloned(const struct admin_handlers *handlers, struct reset *r, struct str source,
+                          struct err *err)
 {
     int rc = 0;
     struct walk walk;
     state_walk_progress_of_group(r->f->state, source, &walk);
     for (const struct progress *p; rc == 0 && (p = walk_next(&walk));) {
         if (!str_starts(str_of(p->topic->name), RETRY_PREFIX))
-            rc = add_cloned(r, p->topic, source, err);
+            rc = add_cloned(handlers, r, p->topic, source, err);
     }
     walk_end(&walk);
     return rc;
 }
 
-static int add_queues(struct reset *r, const struct remoting_cmd *cmd, struct err *err)
+static int add_queues(const struct admin_handlers *handlers, struct reset *r, const struct remoting_cmd *cmd,
+                      struct err *err)
 {
     const struct topic *t = state_topic(r->f->state, remoting_str(cmd, "topic"));
     struct str source = remoting_str(cmd, "srcGroup");
     if (source.len > 0)
-        return t ? add_cloned(r, t, source, err) : add_all_cloned(r, source, err);
+        return t ? add_cloned(handlers, r, t, source, err) : add_all_cloned(handlers, r, source, err);
     if (!t)
         return err_set(err, ERR_INVALID, "topic is missing");
     if (cmd->code == MOVE_OFFSETS && cmd->body.len > 0)
@@ -161,7 +164,7 @@ static bool is_known_group(const struct front *f, struct str group)
 /* False: the request was answered. The group that gets the offsets of another one may be new. */
 static bool may_reset(const struct request *req, struct str group)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str topic = remoting_str(req->cmd, "topic"), source = remoting_str(req->cmd, "srcGroup");
     struct str known = source.len > 0 ? source : group;
     if (state_level(f->state) < LEVEL_SEARCH)
@@ -180,18 +183,18 @@ static bool may_reset(const struct request *req, struct str group)
     return false;
 }
 
-static void start(struct request *req, const char *group_key,
+static void start(const struct admin_handlers *handlers, struct request *req, const char *group_key,
                   void (*write_answer)(const struct reset *r, struct jw *w))
 {
     struct str group = remoting_str(req->cmd, group_key);
     if (light_serves_reset(req, group) || !may_reset(req, group))
         return;
-    struct reset *r = reset_new(req->user);
+    struct reset *r = reset_new(req->context, handlers->resetting);
     memcpy(r->group, group.p, group.len);
     r->dry_run = remoting_bool_or(req->cmd, "dryRun", false);
     r->write_answer = write_answer;
     struct err err;
-    if (add_queues(r, req->cmd, &err) == 0) {
+    if (add_queues(handlers, r, req->cmd, &err) == 0) {
         reset_start(r, req);
     } else {
         reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
@@ -201,13 +204,15 @@ static void start(struct request *req, const char *group_key,
 
 void handle_reset(struct request *req)
 {
-    start(req, "group", reset_write_table);
+    const struct admin_handlers *handlers = req->user;
+    start(handlers, req, "group", reset_write_table);
 }
 
 void handle_clone(struct request *req)
 {
+    const struct admin_handlers *handlers = req->user;
     if (has_field(req->cmd, "srcGroup"))
-        start(req, "destGroup", NULL);
+        start(handlers, req, "destGroup", NULL);
     else
         reply_code(&req->reply, RC_INVALID_PARAMETER, "srcGroup is missing");
 }
@@ -235,5 +240,6 @@ static void write_plan(const struct reset *r, struct jw *w)
 
 void handle_move_offsets(struct request *req)
 {
-    start(req, "group", write_plan);
+    const struct admin_handlers *handlers = req->user;
+    start(handlers, req, "group", write_plan);
 }

@@ -40,7 +40,7 @@ static bool read_copy(const struct message *copy, struct message *half, uint8_t 
 static void propose_resume(struct pending *p, Ledgermq__Command__HalfResume *resume,
                            const struct message *half)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     struct message m = *half;
     uint8_t *room;
     if (state_level(f->state) < LEVEL_REPEATS) {
@@ -54,9 +54,9 @@ static void propose_resume(struct pending *p, Ledgermq__Command__HalfResume *res
     gate_propose_kept(p, CMD_HALF_RESTORE, b, gate_reply_result);
 }
 
-static void resume(struct pending *p, const struct message *half)
+static void resume(const struct send_handlers *handlers, struct pending *p, const struct message *half)
 {
-    const struct front *f = p->user;
+    const struct front *f = p->context;
     Ledgermq__Command__HalfResume resume = LEDGERMQ__COMMAND__HALF_RESUME__INIT;
     char group[GROUP_NAME_MAX + 1];
     if (!str_copy(message_property(half->properties, PROP_PRODUCER_GROUP), group, sizeof group)) {
@@ -69,7 +69,7 @@ static void resume(struct pending *p, const struct message *half)
     resume.size = half->total_size;
     resume.group = group;
     resume.due_ms = clock_wall_ms();
-    questions_note(f->questions, resume.position, ANSWER_NONE); /* to the new questions */
+    questions_note(handlers->questions, resume.position, ANSWER_NONE); /* to the new questions */
     propose_resume(p, &resume, half);
 }
 
@@ -77,7 +77,8 @@ static void resume(struct pending *p, const struct message *half)
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     struct pending *p = arg;
-    const struct front *f = p->user;
+    const struct send_handlers *handlers = p->user;
+    const struct front *f = handlers->f;
     struct message half;
     uint8_t text[MESSAGE_PROPERTIES_MAX];
     (void)bytes;
@@ -90,14 +91,14 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else if (!admission_allows_message(f->admission, p, m)) {
         gate_end(p);
     } else if (str_is(m->topic, TOPIC_HALVES)) {
-        resume(p, m);
+        resume(handlers, p, m);
     } else if (str_is(m->topic, TOPIC_GIVEN_UP) && m->position < state_migration(f->state)->position_base) {
         reply_code(&p->reply, RC_ILLEGAL_OPERATION,
                    "RocketMQ gave this transaction up before the migration, so it cannot be resumed");
         gate_end(p);
     } else if (str_is(m->topic, TOPIC_GIVEN_UP) && m->prepared_offset < m->position) {
         if (state_level(f->state) >= LEVEL_REPEATS && read_copy(m, &half, text))
-            resume(p, &half);
+            resume(handlers, p, &half);
         else
             fetch_for_client(f->state, f->store, m->prepared_offset, on_fetched, p);
     } else {
@@ -110,7 +111,7 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
 
 void handle_resume_check(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct sockaddr_in store;
     uint64_t position;
     if (message_id_parse(remoting_str(req->cmd, "msgId"), &store, &position) != 0)

@@ -108,12 +108,13 @@ static bool read_time(struct spans_answer *s, uint64_t offset, int64_t *ms)
 
 static bool write_span(struct answer *a)
 {
+    const struct report_handlers *handlers = a->user;
     struct spans_answer *s = (struct spans_answer *)a;
     struct str topic = str_of(s->topic);
     uint64_t min, max, next;
     if (s->queue_id == s->queue_count || state_queue_bounds(a->f->state, topic, s->queue_id, &min, &max) != 0)
         return end_list(a);
-    if (gather_offset(a->f->gather, str_of(s->group), topic, s->queue_id, &next) != 0 || next < min)
+    if (gather_offset(handlers->gather, str_of(s->group), topic, s->queue_id, &next) != 0 || next < min)
         next = min;
     int64_t first_ms, last_ms, consumed_ms, next_ms, now_ms = (int64_t)clock_wall_ms();
     if (!read_time(s, min, &first_ms) || !read_time(s, max > min ? max - 1 : min, &last_ms) ||
@@ -133,7 +134,7 @@ static bool write_span(struct answer *a)
 
 void handle_time_spans(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str name = remoting_str(req->cmd, "topic"), group = remoting_str(req->cmd, "group");
     const struct topic *t = state_topic(f->state, name);
     if (!t) {

@@ -103,16 +103,17 @@ static int check_adoption(const struct front *f, struct changes *c)
     return 0;
 }
 
-static int set_address(struct front *f, struct changes *c)
+static int set_address(struct front *f, const struct admin_handlers *handlers, struct changes *c)
 {
     if (c->count > 1)
         return err_set(&c->err, ERR_INVALID, ADVERTISED_KEY " needs a request of its own");
-    return advertised_set(f, str_of(c->items[0].value), &c->err);
+    return advertised_set(f, handlers->conf, str_of(c->items[0].value), &c->err);
 }
 
 void handle_update_config(struct request *req)
 {
-    struct front *f = req->user;
+    const struct admin_handlers *handlers = req->user;
+    struct front *f = req->context;
     struct changes c = {.is_dev = f->settings->dev};
     int rc = req->cmd->body.len > BODY_BYTES_MAX
                  ? err_set(&c.err, ERR_INVALID, "more than %u bytes of settings", BODY_BYTES_MAX)
@@ -122,7 +123,7 @@ void handle_update_config(struct request *req)
     rc = rc != 0 ? rc : check_retirement(f, &c);
     rc = rc != 0 ? rc : check_adoption(f, &c);
     if (rc == 0 && c.has_address)
-        rc = set_address(f, &c);
+        rc = set_address(f, handlers, &c);
     if (rc)
         reply_code(&req->reply, rc == ERR_NO_PERMISSION ? RC_NO_PERMISSION : RC_INVALID_PARAMETER, "%s",
                    c.err.text);

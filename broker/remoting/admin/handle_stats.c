@@ -69,9 +69,9 @@ static bool write_topic_queues(struct answer *a)
 
 void handle_topic_stats(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct report_handlers *handlers = req->user;
     struct str name = remoting_str(req->cmd, "topic");
-    const struct topic *t = state_topic(f->state, name);
+    const struct topic *t = state_topic(handlers->f->state, name);
     if (!t) {
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic[%.*s] not exist", (int)name.len, name.p);
         return;
@@ -79,7 +79,7 @@ void handle_topic_stats(struct request *req)
     struct topic_stats *s = answer_new(req, sizeof *s, write_topic_queues);
     memcpy(s->topic, t->name, t->name_len);
     s->count = topic_queues(t);
-    s->tps = reading_tps(flows_read(f->flows, t->uid, FLOWS_IN, METER_MINUTE));
+    s->tps = reading_tps(flows_read(handlers->flows, t->uid, FLOWS_IN, METER_MINUTE));
     jw_object(&s->answer.w);
     jw_put_object(&s->answer.w, "offsetTable");
     answer_start(&s->answer);
@@ -225,7 +225,7 @@ static bool write_broadcasters(struct answer *a)
 
 void handle_topic_groups(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     /* A stranger's topic of this name is another topic, and has none of our readers. */
     bool is_stranger = identity_is_stranger(f, remoting_str(req->cmd, FIELD_SENDER));
     struct str topic = is_stranger ? STR("") : remoting_str(req->cmd, "topic");
@@ -276,7 +276,7 @@ static bool find_topic(struct answer *a)
 
 void handle_topics_of_group(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str group = remoting_str(req->cmd, "group");
     struct names_answer *n = names_answer_new(req, group, find_topic, write_name);
     state_walk_progress_of_group(f->state, group, &n->answer.walk);
@@ -328,9 +328,10 @@ static void write_lag(const struct front *f, struct jw *w, const struct lag *lag
 static bool write_queues_of(struct names_answer *n, const struct topic *t)
 {
     struct answer *a = &n->answer;
+    const struct report_handlers *handlers = a->user;
     uint32_t count = retired_queues_to_count(a->f->state, str_of(n->about), t);
     for (uint32_t i = 0; i < LAG_QUEUES_AT_ONCE && n->queue < count; i++, n->queue++) {
-        struct lag lag = lag_as_committed(a->f, str_of(n->about), t, n->queue);
+        struct lag lag = lag_as_committed(handlers->group_progress, str_of(n->about), t, n->queue);
         if (lag.cold && n->loads++ < LOADS_MAX) {
             answer_load_row(a, str_of(t->name), n->queue, lag.cold_offset);
             return true;
@@ -363,6 +364,7 @@ static void begin_consume_stats(struct names_answer *n)
 
 static bool write_consume_stats(struct answer *a)
 {
+    const struct report_handlers *handlers = a->user;
     struct names_answer *n = (struct names_answer *)a;
     if (!n->names) {
         jw_end_object(&a->w);
@@ -376,7 +378,7 @@ static bool write_consume_stats(struct answer *a)
         if (write_queues_of(n, t))
             return true;
         if (n->about[0]) /* else it would mean FLOWS_IN */
-            n->tps += reading_tps(flows_read(a->f->flows, t->uid, str_of(n->about), METER_MINUTE));
+            n->tps += reading_tps(flows_read(handlers->flows, t->uid, str_of(n->about), METER_MINUTE));
     }
     drop_first_name(n);
     n->queue = 0;
@@ -385,7 +387,7 @@ static bool write_consume_stats(struct answer *a)
 
 void handle_consume_stats(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str group = remoting_str(req->cmd, "consumerGroup"), only = remoting_str(req->cmd, "topicList");
     bool is_list = only.len > 0;
     if (!is_list)
@@ -443,7 +445,7 @@ static bool write_group(struct answer *a)
 
 void handle_broker_consume_stats(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct names_answer *n = names_answer_new(req, STR(""), next_group, write_group);
     n->only_ordered = remoting_bool_or(req->cmd, "isOrder", false);
     jw_object(&n->answer.w);

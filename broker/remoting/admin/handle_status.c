@@ -17,6 +17,7 @@
 
 struct survey {
     const struct front *f;
+    const struct client_handlers *handlers;
     char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1];
     char only[CLIENT_ID_MAX + 1]; /* this member; "": all */
     struct pending *request;
@@ -87,7 +88,7 @@ static void ask(struct survey *s, const struct client *c, bool is_here)
     remoting_put_str(&out, "topic", str_of(s->topic));
     remoting_put_str(&out, "group", str_of(s->group));
     if (is_here)
-        push_call(s->f->pushes, &c->handle, &out, STR(""), ASK_MS, on_answer, q);
+        push_call(s->handlers->pushes, &c->handle, &out, STR(""), ASK_MS, on_answer, q);
     else
         remote_members_ask(s->f, str_of(s->group), c, &out, STR(""), ASK_MS, on_remote_answer, q);
 }
@@ -132,8 +133,9 @@ static void on_members(void *ctx, struct clients *remote)
 
 void handle_consumer_status(struct request *req)
 {
+    const struct client_handlers *handlers = req->user;
     struct str only = remoting_str(req->cmd, "clientAddr");
-    struct survey s = {.f = req->user, .body = bld_of(FRONT_BODY_MAX), .open = 1};
+    struct survey s = {.f = req->context, .handlers = handlers, .body = bld_of(FRONT_BODY_MAX), .open = 1};
     struct str topic = remoting_str(req->cmd, "topic");
     if (!topic_name_ok(topic) || !str_copy(topic, s.topic, sizeof s.topic) ||
         !str_copy(remoting_str(req->cmd, "group"), s.group, sizeof s.group) ||
@@ -142,5 +144,5 @@ void handle_consumer_status(struct request *req)
         return;
     }
     s.request = gate_keep(req);
-    remote_members_find(s.f, str_of(s.group), on_members, mem_copy(&s, sizeof s));
+    remote_members_find(handlers->remote_members, str_of(s.group), on_members, mem_copy(&s, sizeof s));
 }

@@ -31,16 +31,15 @@
 
 /* ---- waiting for the other members ---- */
 
-static bool defer(const struct request *req, bool needs_fetch)
+static bool defer(const struct admin_handlers *handlers, const struct request *req, bool needs_fetch)
 {
-    const struct front *f = req->user;
-    return topic_sync_defer(cluster_topic_sync(f->cluster), req, needs_fetch);
+    return topic_sync_defer(cluster_topic_sync(handlers->cluster), req, needs_fetch);
 }
 
 static void respond_after_push(struct pending *p)
 {
-    const struct front *f = p->user;
-    topic_sync_respond(cluster_topic_sync(f->cluster), p);
+    const struct admin_handlers *handlers = p->user;
+    topic_sync_respond(cluster_topic_sync(handlers->cluster), p);
 }
 
 static void push_if_applied(void *request, int err, const struct dl_entry *e, const struct state_result *r)
@@ -59,7 +58,7 @@ static bool share_follows(const struct request *req)
 
 static bool is_new(const struct request *req, struct str topic)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     return !state_topic(f->state, topic);
 }
 
@@ -83,7 +82,7 @@ struct topic_wish {
 /* RocketMQ's tools send order=false if their user has said nothing, so only inheritOrder=false declines the flag. */
 static void inherit_order(const struct request *req, struct topic_wish *t)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (topic_name_ok(str_of(t->name)) && is_new(req, str_of(t->name)))
         t->order |= state_inherits_order(f->state, str_of(t->name));
 }
@@ -140,7 +139,7 @@ static uint32_t final_read_queues(const struct request *req, const struct topic 
 static bool complete_wish(const struct request *req, struct topic_wish *t, struct str text,
                           const struct json *map)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *old = state_topic(f->state, str_of(t->name));
     const char *fault = wish_fault(f, t);
     struct err err;
@@ -164,7 +163,7 @@ static bool complete_wish(const struct request *req, struct topic_wish *t, struc
 /* With the field graceMs the queues change in phases (resizes.h); without it at once, as in RocketMQ. */
 static void propose_put(const struct request *req, Ledgermq__Command__TopicPut *put, proposed_fn done)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t grace_ms = remoting_i64_or(req->cmd, "graceMs", -1);
     Ledgermq__Command__TopicResize resize = LEDGERMQ__COMMAND__TOPIC_RESIZE__INIT;
     resize.put = put;
@@ -191,7 +190,7 @@ static void propose_put(const struct request *req, Ledgermq__Command__TopicPut *
 static void require_empty(const struct request *req, const struct topic_wish *t,
                           Ledgermq__Command__TopicPut *put)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *old = state_topic(f->state, str_of(t->name));
     uint32_t read_queues = final_read_queues(req, old, t);
     if (state_level(f->state) < LEVEL_RETENTION || !resizer_needs_empty(req, old, read_queues, t->attributes))
@@ -203,7 +202,7 @@ static void require_empty(const struct request *req, const struct topic_wish *t,
 /* A group that was drained before stays out of the producers' list. */
 static bool keeps_place(const struct request *req, const struct topic_wish *t)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct topic *old = state_topic(f->state, str_of(t->name));
     return state_catalogue(f->state) && remoting_bool_or(req->cmd, FIELD_KEEPS_PLACE, false) &&
            (!old || old->perm & PERM_WRITE);
@@ -212,7 +211,7 @@ static bool keeps_place(const struct request *req, const struct topic_wish *t)
 /* One of several that `joint` answers for; NULL: the only one. */
 static void propose_wish(const struct request *req, struct topic_wish *t, struct joint *joint)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     Ledgermq__Command__TopicConfig config = LEDGERMQ__COMMAND__TOPIC_CONFIG__INIT;
     config.name = t->name;
     config.read_queues = (uint32_t)t->read_queues;
@@ -241,6 +240,7 @@ static void propose_wish(const struct request *req, struct topic_wish *t, struct
 
 void handle_topic_put(struct request *req)
 {
+    const struct admin_handlers *handlers = req->user;
     const struct remoting_cmd *cmd = req->cmd;
     struct topic_wish t = {.read_queues = remoting_i64_or(cmd, "readQueueNums", 8),
                            .write_queues = remoting_i64_or(cmd, "writeQueueNums", 8),
@@ -252,7 +252,7 @@ void handle_topic_put(struct request *req)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "topic or topicFilterType is too long");
         return;
     }
-    if (defer(req, is_new(req, str_of(t.name)) && !remoting_bool_or(cmd, "newToCluster", false)))
+    if (defer(handlers, req, is_new(req, str_of(t.name)) && !remoting_bool_or(cmd, "newToCluster", false)))
         return;
     if (remoting_bool_or(cmd, "inheritOrder", true))
         inherit_order(req, &t);
@@ -301,6 +301,7 @@ static bool check_wishes(const struct request *req, const struct json *list)
 
 void handle_topic_put_list(struct request *req)
 {
+    const struct admin_handlers *handlers = req->user;
     struct json_doc *doc;
     struct err err;
     if (json_parse(req->cmd->body, LIST_NODES_MAX, &doc, &err) != 0) {
@@ -311,7 +312,7 @@ void handle_topic_put_list(struct request *req)
     bool has_new = false;
     for (const struct json *n = list ? list->first : NULL; n && !has_new; n = n->next)
         has_new = is_new(req, json_get_str(n, "topicName"));
-    if (!defer(req, has_new) && check_wishes(req, list)) {
+    if (!defer(handlers, req, has_new) && check_wishes(req, list)) {
         if (json_count(list) == 0) {
             reply_ok(&req->reply);
         } else {
@@ -330,7 +331,7 @@ void handle_topic_put_list(struct request *req)
 static bool read_deletable(const struct request *req, struct str topic, char name[TOPIC_NAME_MAX + 1])
 {
     if (topic.len > 0 && str_copy(topic, name, TOPIC_NAME_MAX + 1) &&
-        !front_is_system_topic(req->user, topic))
+        !front_is_system_topic(req->context, topic))
         return !static_refuses_deletion(req, topic);
     reply_code(&req->reply, RC_INVALID_PARAMETER, "topic \"%.*s\" is a system topic or not a name",
                (int)topic.len, topic.len > 0 ? topic.p : "");
@@ -341,13 +342,14 @@ static bool read_deletable(const struct request *req, struct str topic, char nam
  * name, or give it the old attributes. The fetch before it shows which of them miss it. */
 static bool concerns_others(const struct request *req, struct str topic)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     return state_topic_concerns_others(f->state, topic) && !share_follows(req);
 }
 
 void handle_topic_delete(struct request *req)
 {
-    if (light_serves_queue(req))
+    const struct admin_handlers *handlers = req->user;
+    if (light_serves_queue(handlers->lite, req))
         return;
     char name[TOPIC_NAME_MAX + 1];
     Ledgermq__Command__TopicDelete del = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
@@ -355,20 +357,20 @@ void handle_topic_delete(struct request *req)
     if (!read_deletable(req, remoting_str(req->cmd, "topic"), name))
         return;
     bool needs_sync = concerns_others(req, str_of(name));
-    if (defer(req, needs_sync))
+    if (defer(handlers, req, needs_sync))
         return;
-    const struct front *f = req->user;
-    reader_tracker_before_delete(f);
+    reader_tracker_before_delete(handlers->reader_tracker);
     if (needs_sync)
-        propose_command(f->proposals, CMD_TOPIC_DELETE, &del.base, push_if_applied, gate_keep(req));
+        propose_command(handlers->f->proposals, CMD_TOPIC_DELETE, &del.base, push_if_applied, gate_keep(req));
     else
         gate_propose_command(req, CMD_TOPIC_DELETE, &del.base);
 }
 
 /* One wrong name refuses the whole list. */
-static void delete_list(const struct request *req, const struct json *list)
+static void delete_list(const struct admin_handlers *handlers, const struct request *req,
+                        const struct json *list)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     char name[TOPIC_NAME_MAX + 1];
     bool needs_sync = false;
     for (const struct json *n = list->first; n; n = n->next) {
@@ -376,9 +378,9 @@ static void delete_list(const struct request *req, const struct json *list)
             return;
         needs_sync |= concerns_others(req, json_str(n));
     }
-    if (defer(req, needs_sync))
+    if (defer(handlers, req, needs_sync))
         return;
-    reader_tracker_before_delete(f);
+    reader_tracker_before_delete(handlers->reader_tracker);
     struct joint *joint = joint_new(req, json_count(list));
     if (needs_sync)
         joint_on_success(joint, respond_after_push);
@@ -392,6 +394,7 @@ static void delete_list(const struct request *req, const struct json *list)
 
 void handle_topic_delete_list(struct request *req)
 {
+    const struct admin_handlers *handlers = req->user;
     struct json_doc *doc;
     struct err err;
     if (json_parse(req->cmd->body, LIST_NODES_MAX, &doc, &err) != 0) {
@@ -400,7 +403,7 @@ void handle_topic_delete_list(struct request *req)
     }
     const struct json *list = json_get(json_root(doc), "topicList");
     if (list && list->type == JSON_ARRAY && list->first)
-        delete_list(req, list);
+        delete_list(handlers, req, list);
     else
         reply_code(&req->reply, RC_INVALID_PARAMETER, "topicList must be an array of at least one name");
     json_free(doc);
@@ -451,7 +454,7 @@ static const struct paged_list paged_topics = {
 
 void handle_topics_all(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (paging_answer(req, &paged_topics))
         return;
     struct answer *a = answer_new(req, sizeof *a, write_topic);
@@ -488,7 +491,7 @@ void handle_system_topics(struct request *req)
 
 void handle_topic_get(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct str name = remoting_str(req->cmd, "topic");
     const struct topic *t = state_topic(f->state, name);
     if (!t) {

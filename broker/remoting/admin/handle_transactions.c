@@ -70,7 +70,7 @@ static bool read_i64(const struct remoting_cmd *cmd, const char *key, int64_t mi
 
 void handle_transaction_list(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t from = 0, max = LIST_MAX;
     struct str group = remoting_str(req->cmd, "producerGroup");
     if (!read_i64(req->cmd, "from", 0, INT64_MAX, &from) ||
@@ -98,7 +98,7 @@ void handle_transaction_status(struct request *req)
                                         [HALF_COMMITTED] = "COMMITTED",
                                         [HALF_ROLLED_BACK] = "ROLLED_BACK",
                                         [HALF_GIVEN_UP] = "GIVEN_UP"};
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     int64_t position, queue_offset;
     if (remoting_i64(req->cmd, "commitLogOffset", &position) != 0 ||
         remoting_i64(req->cmd, "tranStateTableOffset", &queue_offset) != 0 || position < 0 ||

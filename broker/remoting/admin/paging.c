@@ -36,7 +36,7 @@ static int64_t first_place(const struct remoting_cmd *cmd, const struct state *s
 static void reply_page(const struct request *req, const struct paged_list *list, uint32_t first,
                        uint32_t rows)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     uint32_t count = list->count(f->state), at = first;
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct jw w = jw_of(&body);
@@ -57,7 +57,7 @@ static void reply_page(const struct request *req, const struct paged_list *list,
 
 bool paging_answer(const struct request *req, const struct paged_list *list)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     const struct remoting_cmd *cmd = req->cmd;
     if (!remoting_has(cmd, FIELD_AFTER) && !remoting_has(cmd, list->seq_field) &&
         !remoting_has(cmd, list->max_field))

@@ -66,9 +66,9 @@ static const char *state_of(const struct dl_members *members, uint32_t slot)
     return members->standby[slot] ? "demoting" : members->id[slot] == members->leaving ? "leaving" : "voter";
 }
 
-static void put_members(const struct front *f, struct jw *w)
+static void put_members(const struct raft_status *raft_status, struct jw *w)
 {
-    const struct dl_members *members = f->members;
+    const struct dl_members *members = raft_status->f->members;
     jw_put_array(w, "members");
     for (uint32_t i = 0; i < members->count; i++) {
         char address[DL_HOST_MAX + sizeof "[]:65535"];
@@ -77,10 +77,10 @@ static void put_members(const struct front *f, struct jw *w)
         put_peer_id(w, "id", members->id[i]);
         jw_put_cstr(w, "address", address);
         jw_put_cstr(w, "state", state_of(members, i));
-        if (replica_drain_is_on(f->replica_drain, members->id[i]))
+        if (replica_drain_is_on(raft_status->replica_drain, members->id[i]))
             jw_put_bool(w, "draining", true);
-        if (member_zone(f, members->id[i]).len > 0)
-            jw_put_str(w, "zone", member_zone(f, members->id[i]));
+        if (member_zone(raft_status->f, members->id[i]).len > 0)
+            jw_put_str(w, "zone", member_zone(raft_status->f, members->id[i]));
         jw_end_object(w);
     }
     jw_end_array(w);
@@ -166,13 +166,13 @@ static void put_buckets(struct jw *w, const char *key, struct metric_hist *h)
 }
 
 /* Totals since the start: whoever asks twice has rates and percentiles of the time between. */
-static void put_load(const struct front *f, struct jw *w)
+static void put_load(const struct raft_status *raft_status, struct jw *w)
 {
-    struct front_counters *c = f->counters;
+    struct front_counters *c = raft_status->f->counters;
     jw_put_object(w, "load");
-    jw_put_u64(w, "clients", clients_count(f->clients));
-    jw_put_u64(w, "remotePolls", go_polls_remote_count(f->go_polls));
-    jw_put_u64(w, "sendsRefused", metric_get(&gate_counters(f->gate)->sends_refused));
+    jw_put_u64(w, "clients", clients_count(raft_status->f->clients));
+    jw_put_u64(w, "remotePolls", go_polls_remote_count(raft_status->go_polls));
+    jw_put_u64(w, "sendsRefused", metric_get(&gate_counters(raft_status->f->gate)->sends_refused));
     jw_put_u64(w, "quotaRefusals",
                metric_get(&c->quota_rate_refusals) + metric_get(&c->quota_connection_refusals));
     put_buckets(w, "sendBuckets", &c->send_latency);
@@ -182,16 +182,19 @@ static void put_load(const struct front *f, struct jw *w)
 
 static void put_readiness(const struct front *f, struct jw *w)
 {
-    if (!f->why_not_ready)
+    struct front_event e = {EVENT_WHY_NOT_READY, .text = NULL};
+    f->raise(f, &e);
+    if (!e.yes) /* The broker is ending. */
         return;
-    const char *why = f->why_not_ready(f->ready_arg);
+    const char *why = e.text;
     jw_put_bool(w, "ready", !why);
     if (why)
         jw_put_cstr(w, "notReady", why);
 }
 
-void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
+void raft_status_put(const struct raft_status *raft_status, struct jw *w, unsigned parts)
 {
+    const struct front *f = raft_status->f;
     static const char *const role_names[] = {"follower", "precandidate", "candidate", "leader"};
     struct dl_node_status s;
     dl_node_status(f->node, &s);
@@ -222,12 +225,12 @@ void raft_status_put(const struct front *f, struct jw *w, unsigned parts)
         jw_put_cstr(w, "stalled", why);
     }
     put_site(f, w, &s);
-    put_members(f, w);
-    put_damage(f->damage, w);
+    put_members(raft_status, w);
+    put_damage(raft_status->damage, w);
     put_peers(f, w);
     put_disk(f, w);
     if (parts & RAFT_STATUS_HISTORY)
-        put_history(f->leaders, w);
+        put_history(raft_status->leaders, w);
     if (parts & RAFT_STATUS_LOAD)
-        put_load(f, w);
+        put_load(raft_status, w);
 }

@@ -20,7 +20,7 @@
 /* A standby that has restarted without a leader may not have applied the entry that raised the level. */
 static int read_site(const struct request *req, struct dl_site *site, struct err *err)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     if (!zones_parse_site(remoting_str(req->cmd, "site"), site))
         return err_set(err, ERR_INVALID, "site is not of the form n3,n4,n5");
     if (state_level(f->state) < LEVEL_SITES && !members_have_standby(f->members))
@@ -61,7 +61,7 @@ static void say_what_is_next(const struct front *f, char text[WAITS_MAX])
 
 void handle_switch_site(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct dl_site site;
     struct err err;
     bool done = false;
@@ -87,7 +87,7 @@ static int check_quorum_is_gone(const struct front *f, struct err *err)
 
 void handle_promote_site(struct request *req)
 {
-    const struct front *f = req->user;
+    const struct front *f = req->context;
     struct dl_site site;
     struct err err;
     int rc = read_site(req, &site, &err);

@@ -5,9 +5,8 @@
 #include <stdio.h>
 
 #include "broker/archive/archive.h"
-#include "broker/front/front.h"
 #include "broker/grpc/messaging.h"
-#include "broker/remoting/peer_requests.h"
+#include "broker/process/peer_requests.h"
 #include "broker/request/gate.h"
 #include "broker/sites/sites.h"
 #include "broker/snapshot/install.h"
@@ -94,8 +93,8 @@ static void on_disk_failure(void *arg, const char *what)
 static const void *on_apply(void *arg, const struct dl_entry *e)
 {
     struct replica *r = arg;
-    if (r->archive)
-        archive_on_apply(r->archive, e);
+    if (r->modules.archive)
+        archive_on_apply(r->modules.archive, e);
     const struct state_result *result =
         state_apply(r->state, dl_entry_place(e), e->kind, dl_entry_body(e), dl_entry_body_len(e));
     r->w->count.applied++;
@@ -109,7 +108,7 @@ static void on_applied(void *arg, dl_index_t index)
 {
     struct replica *r = arg;
     (void)index;
-    front_on_applied(&r->front);
+    modules_on_applied(&r->modules);
     plan_checkpoint(r);
 }
 
@@ -125,15 +124,14 @@ static void on_changed(void *arg, const struct dl_node_status *status)
                status->core.role, (unsigned long long)status->core.term, (int)status->core.leader - 1,
                status->serving, (unsigned long long)status->core.last,
                (unsigned long long)status->core.commit);
-    front_on_changed(&r->front, status);
-    sites_on_changed(r->sites);
+    modules_on_changed(&r->modules, status);
 }
 
 static void on_suspect(void *arg, dl_pos_t pos)
 {
     struct replica *r = arg;
-    if (r->repair.mender)
-        mender_suspect_log(r->repair.mender, pos);
+    if (r->modules.repair)
+        mender_suspect_log(r->modules.repair->mender, pos);
 }
 
 static void on_message(void *arg, const struct dl_msg *msg, struct buf *records, uint32_t offset,
@@ -158,24 +156,24 @@ static void on_fetch(void *arg, uint64_t ticket, const struct dl_fetch *fetch)
     if (dl_fetch_is_snapshot(fetch))
         sender_on_fetch(r->copies.sender, ticket, fetch);
     else if (dl_fetch_is_log(fetch))
-        sites_on_fetch(r->sites, ticket, fetch);
+        sites_on_fetch(r->modules.sites, ticket, fetch);
     else
-        aid_on_fetch(&r->repair.aid, ticket, fetch);
+        aid_on_fetch(&r->modules.repair->aid, ticket, fetch);
 }
 
 static void on_relay(void *arg, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
 {
     struct replica *r = arg;
     if (relay->term != 0)
-        gate_on_relay(r->front.gate, from, ticket, relay);
+        gate_on_relay(r->modules.f.gate, from, ticket, relay);
     else if (!messaging_on_relay(r->messaging, ticket, relay))
-        peer_request_serve(&r->front, from, ticket, relay);
+        peer_request_serve(&r->modules, from, ticket, relay);
 }
 
 void parts_turn_end(struct replica *r)
 {
     dl_node_turn_end(r->node);
-    gate_on_turn_end(r->front.gate);
+    gate_on_turn_end(r->modules.f.gate);
 }
 
 /* ---- timers -------------------------------------------------------------------------------------------- */
@@ -295,6 +293,7 @@ static int make_node(struct replica *r, struct err *err)
 static void open_copies(struct replica *r)
 {
     struct copies_parts parts = {.settings = &r->settings,
+                                 .conf = &r->conf,
                                  .group = SIM_BROKER,
                                  .state_dir = r->state_dir,
                                  .loop = r->loop,
@@ -310,42 +309,39 @@ static void open_copies(struct replica *r)
     copies_open(&r->copies, &parts);
 }
 
-/* There are no nameservers. */
-static void register_now(void *arg)
+/* There are no nameservers, no HTTP port and no backups by request. */
+static void start_modules(struct replica *r)
 {
-    (void)arg;
-}
-
-static void when_registered(void *arg, void (*done)(void *ctx), void *ctx)
-{
-    (void)arg;
-    done(ctx);
-}
-
-static void make_front(struct replica *r)
-{
+    struct modules *m = &r->modules;
     struct in_addr ip = {htonl(STORE_IP + r->id)};
-    r->front =
-        (struct front){.settings = &r->settings,
-                       .conf = &r->conf,
-                       .loop = r->loop,
-                       .node = r->node,
-                       .members = dl_node_members(r->node),
-                       .transport = &r->transport,
-                       .store = r->store,
-                       .state = r->state,
-                       .damage = &r->damage,
-                       .self = r->id,
-                       .store_host = {.sin_family = AF_INET, .sin_port = htons(STORE_PORT), .sin_addr = ip},
-                       .own_ip = ip,
-                       .started_ms = clock_wall_ms(),
-                       .seed = rng_next(&r->w->rng),
-                       .register_now = register_now,
-                       .when_registered = when_registered};
-    front_init(&r->front);
+    *m = (struct modules){
+        .f = {.settings = &r->settings,
+              .loop = r->loop,
+              .node = r->node,
+              .members = dl_node_members(r->node),
+              .transport = &r->transport,
+              .store = r->store,
+              .state = r->state,
+              .self = r->id,
+              .store_host = {.sin_family = AF_INET, .sin_port = htons(STORE_PORT), .sin_addr = ip},
+              .started_ms = clock_wall_ms()},
+        .conf = &r->conf,
+        .damage = &r->damage,
+        .own_ip = ip,
+        .seed = rng_next(&r->w->rng),
+        .group = SIM_BROKER,
+        .checkpoint = &r->checkpoint,
+        .copies = &r->copies,
+        .restart = replica_rebuild,
+        .restart_arg = r};
     struct err err;
-    int rc = messaging_open(&r->front, NULL, &r->messaging, &err);
+    int rc = modules_start_before(m, MODULE_backup, &err);
+    rc = rc != 0 ? rc : messaging_open(&m->f, m->rng, m->dispatch, NULL, &r->messaging, &err);
+    rc = rc != 0 ? rc : modules_start(m, MODULE_sites, &err);
+    rc = rc != 0 ? rc : modules_start(m, MODULE_repair, &err);
     ENSURE(rc == 0);
+    if (modules_start(m, MODULE_archive, &err) != 0)
+        world_fail(r->w, "R8: n%u does not start because of its archive: %s", r->id - 1, err.text);
 }
 
 /* Numbers are not given to conf_set, whose bounds are meant for real machines. */
@@ -376,6 +372,7 @@ void parts_configure(struct replica *r)
         s->clean_interval_ms = 2000;
     }
     ENSURE(rc == 0);
+    s->isolated = true;
     s->http_port = 0; /* A replica that waits for help would open it. */
     s->grpc_port = t->renew_max_ms > 0 ? GRPC_PORT : 0;
     s->renew_max_ms = t->renew_max_ms;
@@ -427,13 +424,7 @@ void parts_run(struct replica *r)
                                            .on_fetch = on_fetch,
                                            .arg = r};
     open_copies(r);
-    make_front(r);
-    r->sites = sites_new(&r->front);
-    repair_open(&r->repair,
-                &(struct repair_parts){&r->front, &r->checkpoint, r->copies.worker, replica_rebuild, r});
-    struct err err;
-    if (archive_open(&r->front, SIM_BROKER, r->copies.maker, &r->archive, &err) != 0)
-        world_fail(r->w, "R8: n%u does not start because of its archive: %s", r->id - 1, err.text);
+    start_modules(r);
     async_flush_start(&r->async_flush, &r->settings, r->store);
     timer_init(&r->checkpoint_timer, r->loop, on_checkpoint_time, r);
     r->awaits_checkpoint = false;
@@ -446,13 +437,10 @@ void parts_close(struct replica *r)
 {
     if (r->state)
         state_file_close(r->id);
-    archive_stop(r->archive);
-    sites_stop(r->sites);
-    repair_stop(&r->repair);
+    modules_detach(&r->modules);
     copies_stop(&r->copies);
     process_drain(r->loop, "copy");
-    if (r->front.loop)
-        front_stop(&r->front);
+    modules_stop(&r->modules);
     dl_node_free(r->node);
     r->node = NULL;
     forwarding_on_end(r->w->forwarding, r->id);
@@ -465,19 +453,12 @@ void parts_close(struct replica *r)
         dl_store_close(r->store);
     r->store = NULL;
     process_drain(r->loop, NULL);
-    if (r->front.loop)
-        front_release(&r->front);
+    modules_free(&r->modules);
     messaging_free(r->messaging);
     r->messaging = NULL;
-    archive_free(r->archive);
-    r->archive = NULL;
-    sites_free(r->sites);
-    r->sites = NULL;
-    r->front = (struct front){0};
+    r->modules = (struct modules){0};
     state_close(r->state);
     r->state = NULL;
     process_end(r->loop);
     copies_release(&r->copies);
-    repair_release(&r->repair);
-    r->repair = (struct repair){0};
 }

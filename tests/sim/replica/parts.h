@@ -10,7 +10,7 @@
 
 #include "broker/async_flush.h"
 #include "broker/config/settings.h"
-#include "broker/context/context.h"
+#include "broker/process/modules.h"
 #include "broker/repair/repair.h"
 #include "broker/rescue.h"
 #include "broker/snapshot/copies.h"
@@ -39,12 +39,9 @@ struct replica {
     struct dl_node *node;
     struct copies copies;
     struct dl_transport_hooks hooks; /* who hears the network */
-    struct front front;              /* It is made if its loop is set. */
-    struct messaging *messaging;     /* NULL in a run without gRPC */
+    struct modules modules;
+    struct messaging *messaging; /* NULL in a run without gRPC */
     struct grpc_server *grpc_server;
-    struct repair repair;
-    struct archive *archive;
-    struct sites *sites;
     enum dl_rank rank;
     struct damage damage;
     struct dl_store_opts store_opts;

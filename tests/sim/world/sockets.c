@@ -148,7 +148,7 @@ uint64_t __wrap_conn_id(const struct conn *c)
 STAND_IN(conn_user);
 void *__wrap_conn_user(const struct conn *c)
 {
-    return &c->server->front;
+    return &c->server->modules.f;
 }
 
 STAND_IN(conn_loop);

@@ -42,9 +42,9 @@ void dl_node_set_rank(struct dl_node *n, enum dl_rank rank)
     seen.rank = rank;
 }
 
-void can_stop_ask(const struct front *f, can_stop_fn *done, void *arg)
+void can_stop_ask(const struct raft_status *raft_status, can_stop_fn *done, void *arg)
 {
-    (void)f;
+    (void)raft_status;
     done(arg, seen.lacks_quorum ? "no quorum" : NULL);
 }
 
@@ -79,7 +79,7 @@ static void set_drain(bool is_on)
 
 static bool is_known_elsewhere(void)
 {
-    return replica_drain_is_on(rig.at[2].replica_drain, 1);
+    return replica_drain_is_on(rig.subject_at[2], 1);
 }
 
 /* Connection 7 sends a request now, and one after each pause. */
@@ -101,17 +101,22 @@ static void send_with_pauses(int count, unsigned pause_ms)
         ck_assert(condition);       \
     } while (0)
 
+static void count_registration(const struct front *f, struct front_event *e)
+{
+    (void)f;
+    seen.registrations += e->kind == EVENT_REGISTER;
+}
+
 static void begin(void)
 {
     begin_hints(replica_drain_receive);
     seen = (struct surroundings){0};
     rig.settings.client_route_refresh_ms = 30000;
     for (dl_peer_t id = 1; id <= REPLICAS; id++) {
-        rig.at[id].register_now = count_call;
-        rig.at[id].register_arg = &seen.registrations;
-        rig.at[id].replica_drain = replica_drain_new(&rig.at[id]);
+        rig.at[id].raise = count_registration;
+        rig.subject_at[id] = replica_drain_new(&rig.at[id], rig.hints_at[id]);
     }
-    drain = rig.at[1].replica_drain;
+    drain = rig.subject_at[1];
     drained_stop_init(&signalled, rig.loop, count_call, &seen.stops);
     set_role(false, 2);
 }
@@ -120,7 +125,7 @@ static void end(void)
 {
     drained_stop_release(&signalled);
     for (dl_peer_t id = 1; id <= REPLICAS; id++)
-        replica_drain_free(rig.at[id].replica_drain);
+        replica_drain_free(rig.subject_at[id]);
     end_hints();
 }
 
@@ -181,9 +186,9 @@ END_TEST
 START_TEST(others_know_of_a_drain_while_it_is_repeated)
 {
     set_drain(true);
-    replica_drain_on_peer_down(rig.at[2].replica_drain, 3);
-    ck_assert(is_known_elsewhere() && !replica_drain_is_on(rig.at[2].replica_drain, 3));
-    replica_drain_on_peer_down(rig.at[2].replica_drain, 1);
+    replica_drain_on_peer_down(rig.subject_at[2], 3);
+    ck_assert(is_known_elsewhere() && !replica_drain_is_on(rig.subject_at[2], 3));
+    replica_drain_on_peer_down(rig.subject_at[2], 1);
     ck_assert(!is_known_elsewhere());
     skip_ms(200);
     rig.error[2] = ERR_TIMEOUT;
@@ -241,10 +246,10 @@ END_TEST
 START_TEST(the_signal_stops_the_replica_once_it_is_drained)
 {
     send_with_pauses(0, 0);
-    drained_stop_begin(&signalled, &rig.at[1]);
+    drained_stop_begin(&signalled, &rig.at[1], NULL, drain, NULL);
     skip_ms(4900);
     expect_after(100, seen.stops > 0);
-    drained_stop_begin(&signalled, &rig.at[1]);
+    drained_stop_begin(&signalled, &rig.at[1], NULL, drain, NULL);
     skip_ms(1000);
     ck_assert(seen.stops == 1 && seen.audit_lines == 1);
 }
@@ -254,7 +259,7 @@ START_TEST(a_single_replica_or_one_with_a_group_address_stops_at_once)
 {
     rig.settings.group_address = _i ? "192.0.2.1:10911" : NULL;
     rig.members.count = _i ? REPLICAS : 1;
-    drained_stop_begin(&signalled, &rig.at[1]);
+    drained_stop_begin(&signalled, &rig.at[1], NULL, drain, NULL);
     ck_assert(seen.stops == 1 && !replica_drain_is_on(drain, 1));
 }
 END_TEST
@@ -263,7 +268,7 @@ START_TEST(the_wait_for_a_quorum_or_a_successor_is_limited)
 {
     set_role(true, 1);
     seen.lacks_quorum = _i;
-    drained_stop_begin(&signalled, &rig.at[1]);
+    drained_stop_begin(&signalled, &rig.at[1], NULL, drain, NULL);
     skip_ms(_i ? 1900 : 44900);
     expect_after(100, seen.stops > 0);
     ck_assert_int_eq(replica_drain_is_on(drain, 1), !seen.lacks_quorum);
@@ -272,11 +277,11 @@ END_TEST
 
 START_TEST(no_step_follows_the_release)
 {
-    drained_stop_begin(&signalled, &rig.at[1]);
+    drained_stop_begin(&signalled, &rig.at[1], NULL, drain, NULL);
     drained_stop_release(&signalled);
-    struct replica_drain *next = replica_drain_new(&rig.at[1]);
+    struct replica_drain *next = replica_drain_new(&rig.at[1], rig.hints_at[1]);
     replica_drain_free(drain);
-    rig.at[1].replica_drain = next;
+    rig.subject_at[1] = next;
     uint32_t hints = rig.hints[2];
     skip_ms(1000);
     ck_assert_uint_eq(rig.hints[2], hints);

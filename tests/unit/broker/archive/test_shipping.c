@@ -189,6 +189,11 @@ int __wrap_chunk_put(struct vault *v, const char *group, uint64_t origin, const 
 /* ---- Steps ---- */
 
 /* Lets the pause after a failure pass, and has the archive look for work. */
+static void ignore_event(const struct front *f, struct front_event *event)
+{
+    (void)f, (void)event;
+}
+
 static void look(void)
 {
     m.now_ms += ARCHIVE_RETRY_MS;
@@ -229,15 +234,16 @@ static void ship_all(void)
 static void begin(void)
 {
     setup();
-    m = (struct model){.term = 1,
-                       .log = buf_new(LOG_BYTES),
-                       .settings = {.store_dir = m.dir,
-                                    .archive = {.url = m.url, .key_file = "", .object_bytes = STRETCH_BYTES}},
-                       .front = {.settings = &m.settings, .loop = loop_new(), .state = rig.state}};
+    m = (struct model){
+        .term = 1,
+        .log = buf_new(LOG_BYTES),
+        .settings = {.store_dir = m.dir,
+                     .archive = {.url = m.url, .key_file = "", .object_bytes = STRETCH_BYTES}},
+        .front = {.raise = ignore_event, .settings = &m.settings, .loop = loop_new(), .state = rig.state}};
     scratch_dir(m.dir, sizeof m.dir);
     snprintf(m.url, sizeof m.url, "file://%s", m.dir);
     struct err err = {0};
-    ck_assert_msg(archive_open(&m.front, "g", NULL, &m.archive, &err) == 0, "%s", err.text);
+    ck_assert_msg(archive_open(&m.front, NULL, "g", NULL, &m.archive, &err) == 0, "%s", err.text);
     look();
 }
 

@@ -5,17 +5,30 @@
 
 #include "broker/clients/member_copies.h"
 #include "broker/clients/peer_hints.h"
+#include "broker/clients/remote_members.h"
+#include "broker/consume/group_progress.h"
+#include "broker/consume/pull.h"
+#include "broker/remoting/handlers.h"
 #include "tests/unit/broker/consume/consume_rig.h"
 
 /* The other replica has only the tables of clients and copies. A hint arrives at once. */
 static struct front other;
+static struct peer_hints *other_hints;
+static struct member_copies *other_copies;
 static struct dl_transport other_transport;
+
+static inline struct member_copies *copies_of(const struct front *f)
+{
+    return f == &other ? other_copies : rig.m.member_copies;
+}
 
 static inline void receive_copies(struct front *f, struct str rows)
 {
     rig_again(0);
-    member_copies_receive(
-        &(struct request){.cmd = &(struct remoting_cmd){.body = rows}, .reply = rig_client(), .user = f});
+    member_copies_receive(&(struct request){.cmd = &(struct remoting_cmd){.body = rows},
+                                            .reply = rig_client(),
+                                            .context = f,
+                                            .user = copies_of(f)});
     ck_assert(rig_answered(0));
 }
 
@@ -44,18 +57,18 @@ static inline void begin_copies(void)
                            .loop = rig.f.loop,
                            .transport = &other_transport,
                            .members = &rig.members};
-    other.clients = clients_new(rig.f.loop, &rig.settings, rig.f.state, rig.f.pushes);
-    other.peer_hints = peer_hints_new(&other);
-    other.member_copies = member_copies_new(&other);
-    peer_hints_on_peer(other.peer_hints, SELF, true);
-    front_on_peer(&rig.f, OTHER, true);
+    other.clients = clients_new(rig.f.loop, &rig.settings, rig.f.state, rig.m.pushes);
+    other_hints = peer_hints_new(&other);
+    other_copies = member_copies_new(&other, other_hints);
+    peer_hints_on_peer(other_hints, SELF, true);
+    modules_on_peer(&rig.m, OTHER, true);
 }
 
 static inline void end_copies(void)
 {
-    front_on_peer(&rig.f, OTHER, false);
-    member_copies_free(other.member_copies);
-    peer_hints_free(other.peer_hints);
+    modules_on_peer(&rig.m, OTHER, false);
+    member_copies_free(other_copies);
+    peer_hints_free(other_hints);
     clients_free(other.clients);
     end_clocked();
 }
@@ -75,12 +88,14 @@ static inline void join(uint64_t connection, const char *client, const char *kin
 /* This replica loses its clients and its copies, and gets the copies of the other. */
 static inline void restart(void)
 {
-    member_copies_stop(rig.f.member_copies);
+    member_copies_stop(rig.m.member_copies);
     for (uint64_t id = 1; id < CONNECTIONS; id++)
         front_on_conn_closed(&rig.f, id);
-    member_copies_free(rig.f.member_copies);
-    rig.f.member_copies = member_copies_new(&rig.f);
-    member_copies_send_all(other.member_copies, SELF);
+    member_copies_free(rig.m.member_copies);
+    struct member_copies *fresh = rig.m.member_copies = member_copies_new(&rig.f, rig.m.peer_hints);
+    rig.m.remote_members->member_copies = rig.m.group_progress->member_copies = fresh;
+    rig.m.pulling->member_copies = rig.m.client_handlers->member_copies = fresh;
+    member_copies_send_all(other_copies, SELF);
 }
 
 /* Stores a message for each letter, which is its tag, a millisecond apart. */

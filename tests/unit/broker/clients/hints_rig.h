@@ -26,8 +26,10 @@ static struct hints_rig {
     request_fn handler;
     uint32_t unanswered;
     struct front at[REPLICAS + 1]; /* The index is the replica's id, here and below. */
-    uint32_t hints[REPLICAS + 1];  /* So many were sent to it. */
-    int error[REPLICAS + 1];       /* A hint fails with this, and does not arrive. */
+    struct peer_hints *hints_at[REPLICAS + 1];
+    void *subject_at[REPLICAS + 1]; /* the module of `handler` */
+    uint32_t hints[REPLICAS + 1];   /* So many were sent to it. */
+    int error[REPLICAS + 1];        /* A hint fails with this, and does not arrive. */
 } rig;
 
 void reply_ok(const struct reply_to *to)
@@ -46,7 +48,7 @@ static inline int deliver_hint(void *impl, dl_peer_t peer, const struct dl_relay
     rig.hints[peer]++;
     if (rig.error[peer] == 0) {
         rig.unanswered++;
-        rig.handler(&(struct request){.cmd = &cmd, .user = &rig.at[peer]});
+        rig.handler(&(struct request){.cmd = &cmd, .context = &rig.at[peer], .user = rig.subject_at[peer]});
     }
     remoting_release(&cmd);
     fn(arg, rig.error[peer], NULL, 0);
@@ -74,16 +76,16 @@ static inline void begin_hints(request_fn handler)
                             .transport = &rig.transport,
                             .self = id,
                             .members = &rig.members};
-        f->peer_hints = peer_hints_new(f);
+        rig.hints_at[id] = peer_hints_new(f);
         for (dl_peer_t peer = 1; peer <= REPLICAS; peer++)
-            peer_hints_on_peer(f->peer_hints, peer, peer != id);
+            peer_hints_on_peer(rig.hints_at[id], peer, peer != id);
     }
 }
 
 static inline void end_hints(void)
 {
     for (dl_peer_t id = 1; id <= REPLICAS; id++)
-        peer_hints_free(rig.at[id].peer_hints);
+        peer_hints_free(rig.hints_at[id]);
     loop_free(rig.loop);
     ck_assert_uint_eq(rig.unanswered, 0);
 }

@@ -3,7 +3,7 @@
  */
 #include "broker/clients/push.h"
 #include "broker/context/counters.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define CLIENTS 3
 
@@ -14,7 +14,7 @@ static int32_t question; /* opaque of the last one a client was asked; -1: none 
 
 static void on_server_frame(struct conn *conn, const uint8_t *frame, size_t len)
 {
-    (void)!dispatch_frame(&rig.f.dispatch, conn, frame, len);
+    (void)!dispatch_frame(rig.m.dispatch, conn, frame, len);
 }
 
 static void on_server_close(struct conn *conn, int why)
@@ -396,7 +396,7 @@ START_TEST(a_question_waits_for_its_time)
         struct remoting_out out;
         remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
         remoting_put_str(&out, "clientId", STR("c0"));
-        push_call(rig.f.pushes, &to, &out, (struct str){NULL, 0}, i == 0 ? 600000 : 600, on_late,
+        push_call(rig.m.pushes, &to, &out, (struct str){NULL, 0}, i == 0 ? 600000 : 600, on_late,
                   &outcome[i]);
     }
     rig_until(outcome[1] != 1);
@@ -409,7 +409,7 @@ START_TEST(a_question_waits_for_its_time)
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
     outcome[0] = 1; /* and once more, now that it has gone */
-    push_call(rig.f.pushes, &to, &out, (struct str){NULL, 0}, 600, on_late, &outcome[0]);
+    push_call(rig.m.pushes, &to, &out, (struct str){NULL, 0}, 600, on_late, &outcome[0]);
     ck_assert_int_eq(outcome[0], ERR_CLOSED);
 }
 END_TEST
@@ -435,7 +435,7 @@ START_TEST(too_many_questions_are_refused)
     for (int i = 0; i < 100000 && outcome == 1; i++) {
         struct remoting_out out;
         remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
-        push_call(rig.f.pushes, &to, &out, (struct str){NULL, 0}, 600000, on_late, &outcome);
+        push_call(rig.m.pushes, &to, &out, (struct str){NULL, 0}, 600000, on_late, &outcome);
     }
     ck_assert_int_eq(outcome, ERR_BUSY);
 }
@@ -449,14 +449,14 @@ START_TEST(close_drops_what_is_held)
     rig_settle();
     for (int i = 0; i < 5; i++)
         send_pull(i % 2, "T");
-    while (hold_count(rig.f.hold) < 5)
+    while (hold_count(rig.m.hold) < 5)
         rig_settle(); /* the group's place is stored first */
     conn_close(clients[0]);
-    rig_until(hold_count(rig.f.hold) == 2); /* the others' stay */
+    rig_until(hold_count(rig.m.hold) == 2); /* the others' stay */
     rig_ask(2, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
     rig_settle();
     rig_until(answers[1] == 2);
-    ck_assert_uint_eq(hold_count(rig.f.hold), 0);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 0);
     send_pull(1, "T");
     conn_close(clients[1]);
     rig_settle();

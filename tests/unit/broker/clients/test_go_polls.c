@@ -30,7 +30,7 @@ void reply_send_to_conn(void *loop, uint64_t conn_id, struct buf *frame_head, st
 
 static struct go_polls *polls_at(uint64_t replica)
 {
-    return rig.at[replica].go_polls;
+    return rig.subject_at[replica];
 }
 
 static uint32_t known_at(dl_peer_t replica)
@@ -103,7 +103,7 @@ static void begin(void)
 {
     begin_hints(go_polls_receive);
     for (dl_peer_t id = 1; id <= REPLICAS; id++)
-        rig.at[id].go_polls = go_polls_new(&rig.at[id]);
+        rig.subject_at[id] = go_polls_new(&rig.at[id], rig.hints_at[id], 0);
     responses[0] = '\0';
     sender = (struct sender){"ann", "shop", "g", "T", VERSION_NS, LANG_GO, 317, .form = REMOTING_JSON};
     heartbeat(10);
@@ -310,7 +310,7 @@ END_TEST
 static uint32_t receivers(dl_peer_t to, const char *body)
 {
     memset(rig.hints, 0, sizeof rig.hints);
-    peer_hints_send(rig.at[1].peer_hints, to, GO_POLLS, str_of(body));
+    peer_hints_send(rig.hints_at[1], to, GO_POLLS, str_of(body));
     uint32_t digits = 0;
     for (dl_peer_t id = 1; id <= REPLICAS; id++)
         for (uint32_t i = 0; i < rig.hints[id]; i++)
@@ -320,11 +320,11 @@ static uint32_t receivers(dl_peer_t to, const char *body)
 
 START_TEST(hints_go_to_connected_replicas_that_are_no_standbys)
 {
-    peer_hints_on_peer(rig.at[1].peer_hints, 2, true);
+    peer_hints_on_peer(rig.hints_at[1], 2, true);
     ck_assert_uint_eq(receivers(DL_NOBODY, "x"), 234);
     ck_assert_uint_eq(receivers(3, "x"), 3);
     ck_assert_uint_eq(receivers(3, ""), 0);
-    peer_hints_on_peer(rig.at[1].peer_hints, 2, false);
+    peer_hints_on_peer(rig.hints_at[1], 2, false);
     rig.members.standby[3] = true;
     ck_assert_uint_eq(receivers(DL_NOBODY, "x"), 3);
     rig.at[1].stopped = true;
@@ -338,7 +338,7 @@ START_TEST(an_earlier_release_gets_one_hint_on_each_connection)
     rig.error[3] = ERR_TIMEOUT;
     ck_assert_uint_eq(receivers(DL_NOBODY, "x"), 234);
     ck_assert_uint_eq(receivers(DL_NOBODY, "x"), 34);
-    peer_hints_on_peer(rig.at[1].peer_hints, 2, true);
+    peer_hints_on_peer(rig.hints_at[1], 2, true);
     ck_assert_uint_eq(receivers(DL_NOBODY, "x"), 234);
 }
 END_TEST

@@ -5,12 +5,12 @@
 
 static bool has_copy(const struct front *f, const char *group)
 {
-    return member_copies_have_more(f->member_copies, str_of(group));
+    return member_copies_have_more(copies_of(f), str_of(group));
 }
 
 static bool copies_differ(const struct front *f)
 {
-    return member_copies_differing(f->member_copies, STR("g"), STR("T"), NULL) != NULL;
+    return member_copies_differing(copies_of(f), STR("g"), STR("T"), NULL) != NULL;
 }
 
 static void unregister(uint64_t connection, const char *client)
@@ -45,8 +45,8 @@ START_TEST(a_copy_describes_its_member)
     const char *long_id = filler(CLIENT_ID_MAX + 1);
     join(3, long_id, BROADCASTS ",consumeFromWhere:\"CONSUME_FROM_TIMESTAMP\"", "A");
     ck_assert(!has_copy(&rig.f, "g") && has_copy(&other, "g"));
-    member_copies_add_to(rig.f.member_copies, STR("g"), other.clients, 8);
-    member_copies_add_to(other.member_copies, STR("g"), other.clients, 9);
+    member_copies_add_to(rig.m.member_copies, STR("g"), other.clients, 8);
+    member_copies_add_to(other_copies, STR("g"), other.clients, 9);
     const struct client_group *g = clients_group(other.clients, CLIENT_CONSUMER, STR("g"));
     const struct client *member = clients_member(g, str_of(long_id));
     ck_assert(str_is(member->full_id, long_id) && member->language == LANG_GO && member->handle.id == 9);
@@ -134,7 +134,7 @@ START_TEST(a_member_can_leave_at_a_replica_that_has_only_its_copy)
 {
     join(1, "a", PUSHES, "A");
     join(2, "b", PUSHES, "B");
-    member_copies_on_leave(other.member_copies, STR("g"), STR("a"));
+    member_copies_on_leave(other_copies, STR("g"), STR("a"));
     ck_assert(!copies_differ(&other) && copies_differ(&rig.f));
     restart();
     unregister(1, "a");
@@ -190,7 +190,7 @@ START_TEST(a_client_id_names_a_filter_unless_its_processes_differ)
     join(1, "a", PUSHES, "A");
     join(2, "b", PUSHES, "B");
     heartbeat("a", "g", PUSHES, "U", "*");
-    const struct member_copies *copies = other.member_copies;
+    const struct member_copies *copies = other_copies;
     const struct subscription *copied = member_copies_differing(copies, STR("g"), STR("T"), NULL);
     struct pending forwarded = {.client_id = "a"};
     ck_assert_str_eq(member_copies_of_sender(copies, STR("g"), copied, &forwarded, 0)->expression, "A");

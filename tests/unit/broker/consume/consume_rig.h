@@ -5,7 +5,7 @@
 #include "broker/consume/guard.h"
 #include "broker/retention/reader_tracker.h"
 #include "common/protocol/pop.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define QUEUE "consumerGroup", "g", "topic", "T", "queueId", "0"
 #define NONE  (-1) /* The group has no offset. */
@@ -35,7 +35,7 @@ enum { COMMITS = 1, WAITS = 2, OWN_FILTER = 4, LITE_PULL = 16 };
 static inline int64_t offset_of(const char *group, uint32_t queue_id)
 {
     uint64_t offset;
-    return gather_offset(rig.f.gather, str_of(group), STR("T"), queue_id, &offset) == 0 ? (int64_t)offset
+    return gather_offset(rig.m.gather, str_of(group), STR("T"), queue_id, &offset) == 0 ? (int64_t)offset
                                                                                         : NONE;
 }
 
@@ -86,7 +86,7 @@ static inline struct group_queue queue_of_t(uint32_t queue_id)
 /* After this, group g's first pull does not wait for a commit. */
 static inline void record_reader(void)
 {
-    reader_tracker_on_topic(&rig.f, STR("g"), topic_named("T"), STR(""));
+    reader_tracker_on_topic(rig.m.reader_tracker, STR("g"), topic_named("T"), STR(""));
     rig_settle();
 }
 

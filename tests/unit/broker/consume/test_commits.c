@@ -47,7 +47,7 @@ START_TEST(a_full_entry_is_followed_by_the_next_at_once)
     uint32_t count = 1024 + (uint32_t)_i;
     create_topic("Wide", count, "");
     for (uint32_t queue_id = 0; queue_id < count; queue_id++)
-        (void)gather_commit(rig.f.gather, STR("g"), STR("Wide"), queue_id, 0, NULL, NULL);
+        (void)gather_commit(rig.m.gather, STR("g"), STR("Wide"), queue_id, 0, NULL, NULL);
     rig.proposed = 0;
     skip_ms(100);
     ck_assert(rig.proposed == 1U + (uint32_t)_i && counted(offsets_committed) == 1 + count);
@@ -86,13 +86,13 @@ enum event { NOTHING, EMPTY_NOTE, RESET, NEW_LEADER, GROUP_DELETED, TOPIC_RECREA
 
 START_TEST(a_note_holds_only_for_its_offset_and_until_anything_happens)
 {
-    finished_put(rig.f.finished, &queue, 8, STR("first"));
-    finished_put(rig.f.finished, &queue, 8, STR("note"));
-    ck_assert_uint_eq(finished_get(rig.f.finished, &queue, 9).len, 0);
-    ck_assert_uint_eq(finished_get(rig.f.finished, &(struct offset_name){STR("g"), STR("T"), 1}, 8).len, 0);
-    ck_assert_uint_eq(finished_get(rig.f.finished, &(struct offset_name){STR("h"), STR("T"), 0}, 8).len, 0);
+    finished_put(rig.m.finished, &queue, 8, STR("first"));
+    finished_put(rig.m.finished, &queue, 8, STR("note"));
+    ck_assert_uint_eq(finished_get(rig.m.finished, &queue, 9).len, 0);
+    ck_assert_uint_eq(finished_get(rig.m.finished, &(struct offset_name){STR("g"), STR("T"), 1}, 8).len, 0);
+    ck_assert_uint_eq(finished_get(rig.m.finished, &(struct offset_name){STR("h"), STR("T"), 0}, 8).len, 0);
     if (_i == EMPTY_NOTE)
-        finished_put(rig.f.finished, &queue, 8, STR(""));
+        finished_put(rig.m.finished, &queue, 8, STR(""));
     if (_i == RESET)
         reset_queue(0, 8);
     if (_i == NEW_LEADER)
@@ -103,14 +103,14 @@ START_TEST(a_note_holds_only_for_its_offset_and_until_anything_happens)
         succeeds(call(DELETE_TOPIC_IN_BROKER, "topic", "T"));
         force_queues(2);
     }
-    expect_text(finished_get(rig.f.finished, &queue, 8), _i == NOTHING ? "note" : "");
+    expect_text(finished_get(rig.m.finished, &queue, 8), _i == NOTHING ? "note" : "");
 }
 END_TEST
 
 START_TEST(notes_are_limited_and_the_oldest_goes_first)
 {
     enum { FITTING = 1000 }; /* So many of the longest notes need a little less than 16 MiB. */
-    struct finished *notes = rig.f.finished;
+    struct finished *notes = rig.m.finished;
     create_topic("U", 1100, "");
     finished_put(notes, &queue, 8, str_of(filler(FINISHED_MAX_BYTES + 1)));
     ck_assert_uint_eq(finished_get(notes, &queue, 8).len, 0);

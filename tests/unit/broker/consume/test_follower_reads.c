@@ -1,6 +1,6 @@
 /* test_follower_reads.c - who is sent to a follower, what a follower answers, and what it leaves to the leader. */
 #include "broker/state/index/qindex.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define MESSAGES 100
 #define BLOCKS   70u /* of the index: more than the rig's cache holds */

@@ -1,5 +1,5 @@
 /* Each setting that forbids something, of the broker, of a group, of a topic: first allowed, then forbidden. */
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static void put_group(const char *setting)
 {

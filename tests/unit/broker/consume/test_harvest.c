@@ -1,7 +1,7 @@
 /* Pulls with an SQL condition: rounds, pieces, and what may happen between two of them. */
 #include "broker/consume/harvest.h"
 #include "broker/context/counters.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define SUSPENDED "6" /* suspend | subscription */
 #define AT_ONCE   "4"
@@ -72,7 +72,7 @@ END_TEST
 START_TEST(only_what_passes_ends_the_waiting)
 {
     ask("0", SUSPENDED, "n > 500");
-    rig_settle_until(hold_count(rig.f.hold) == 1);
+    rig_settle_until(hold_count(rig.m.hold) == 1);
     send_with("n\1many\2");
     rig_settle_until(metric_get(&rig.f.counters->sql_mismatches) == 1);
     ck_assert(!rig_answered(1));
@@ -98,7 +98,7 @@ START_TEST(the_leader_changes_while_the_last_one_is_read)
     rig_role(false, OTHER);
     rig_read_done(0);
     rig_until(rig.f.counters->sql_waiting_bytes == 0);
-    ck_assert_uint_eq(hold_count(rig.f.hold), 0);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 0);
 }
 END_TEST
 
@@ -127,7 +127,7 @@ END_TEST
 START_TEST(the_process_ends_meanwhile)
 {
     ask_slowly();
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     rig_until(rig.f.counters->sql_waiting_bytes == 0);
     ck_assert_uint_eq(metric_get(&rig.f.counters->pull_messages), 0);
 }

@@ -151,8 +151,10 @@ START_TEST(admin_tools_and_missing_queues_are_not_checked)
     struct rewind_reader reader;
     finds(pull_with(STALE, OWN_FILTER, "consumerGroup", "TOOLS_CONSUMER"), STALE + 5);
     ck_assert(!remoting_has(rig_answer(ASKED), FIELD_HISTORY));
-    ck_assert(!rewind_find_reader(&rig.f, NULL, &(struct offset_name){STR("g"), STR("T"), 4}, &reader));
-    ck_assert(!rewind_find_reader(&rig.f, NULL, &(struct offset_name){STR("g"), STR("Missing"), 0}, &reader));
+    ck_assert(!rewind_find_reader(&rig.f, rig.m.gather, NULL, &(struct offset_name){STR("g"), STR("T"), 4},
+                                  &reader));
+    ck_assert(!rewind_find_reader(&rig.f, rig.m.gather, NULL,
+                                  &(struct offset_name){STR("g"), STR("Missing"), 0}, &reader));
 }
 END_TEST
 

@@ -20,7 +20,7 @@ static void begin(void)
 
 static struct lag lag(void)
 {
-    return lag_of(&rig.f, STR("g"), topic_named("T"), 0);
+    return lag_of(rig.m.group_progress, STR("g"), topic_named("T"), 0);
 }
 
 static struct place place(void)
@@ -139,14 +139,14 @@ START_TEST(a_relay_reads_for_the_group)
     start_relay("true");
     commit("g", "T", 0, 5);
     ck_assert(place().relayed && place().offset == 5);
-    struct place other = lag_of(&rig.f, STR("g"), topic_named("T"), 3).place;
+    struct place other = lag_of(rig.m.group_progress, STR("g"), topic_named("T"), 3).place;
     ck_assert(other.relayed && other.known && other.offset == 0);
     succeeds(call(DRAIN_CHANGE, "action", "resume", "target", "W"));
     rig_settle_until(rig.read_done);
     rig_read_done(0);
     rig_settle();
     ck_assert_uint_eq(place().offset, 10);
-    struct place committed = lag_as_committed(&rig.f, STR("g"), topic_named("T"), 0).place;
+    struct place committed = lag_as_committed(rig.m.group_progress, STR("g"), topic_named("T"), 0).place;
     ck_assert(!committed.relayed && committed.offset == 5);
 }
 END_TEST
@@ -220,15 +220,15 @@ END_TEST
 static void fail_at(uint64_t offset, int times)
 {
     for (int i = 0; i < times; i++)
-        failures_note(&rig.f, queue_of_t(0), offset, "a test");
+        failures_note(rig.m.group_progress, queue_of_t(0), offset, "a test");
 }
 
 START_TEST(three_failures_make_a_series_that_ten_quiet_minutes_end)
 {
     commit("g", "T", 0, 2);
-    uint64_t first_ms = clock_wall_ms(), change = flows_next_change(rig.f.flows);
+    uint64_t first_ms = clock_wall_ms(), change = flows_next_change(rig.m.flows);
     fail_at(2, 2);
-    ck_assert(place().failures == 0 && flows_changed(rig.f.flows, topic_named("T")->uid, change));
+    ck_assert(place().failures == 0 && flows_changed(rig.m.flows, topic_named("T")->uid, change));
     skip_ms(10 * MINUTE_MS - 1);
     fail_at(2, 1);
     skip_ms(10 * MINUTE_MS - 1);
@@ -254,9 +254,9 @@ END_TEST
 
 START_TEST(a_failure_outside_the_queues_is_only_counted)
 {
-    failures_note(&rig.f, queue_of_t(4), 0, "a test");
-    failures_note(&rig.f, (struct group_queue){STR("g"), 9999, 0}, 0, "a test");
-    ck_assert_ptr_null(pulls_failures(rig.f.pulls, queue_of_t(4)));
+    failures_note(rig.m.group_progress, queue_of_t(4), 0, "a test");
+    failures_note(rig.m.group_progress, (struct group_queue){STR("g"), 9999, 0}, 0, "a test");
+    ck_assert_ptr_null(pulls_failures(rig.m.pulls, queue_of_t(4)));
     ck_assert_uint_eq(counted(delivery_failures), 1);
 }
 END_TEST
@@ -281,15 +281,15 @@ START_TEST(stuck_queues_of_all_groups_and_topics_are_counted)
     commit("h", "T", 0, 0);
     commit("offline", "T", 0, 0);
     pass_ms(5 * SECOND_MS);
-    ck_assert_uint_eq(stuck_count(rig.f.stuck), 0);
+    ck_assert_uint_eq(stuck_count(rig.m.stuck), 0);
     pass_ms(SECOND_MS);
-    ck_assert_uint_eq(stuck_count(rig.f.stuck), 6);
+    ck_assert_uint_eq(stuck_count(rig.m.stuck), 6);
     commit("h", "T", 0, 1);
     pass_ms(SECOND_MS);
-    ck_assert_uint_eq(stuck_count(rig.f.stuck), 5);
+    ck_assert_uint_eq(stuck_count(rig.m.stuck), 5);
     rig_role(false, OTHER);
     pass_ms(SECOND_MS);
-    ck_assert_uint_eq(stuck_count(rig.f.stuck), 0);
+    ck_assert_uint_eq(stuck_count(rig.m.stuck), 0);
 }
 END_TEST
 

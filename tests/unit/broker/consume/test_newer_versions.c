@@ -46,7 +46,7 @@ static void respond(uint64_t connection, int32_t code, const char *body)
     expect_field(query, "jstackEnable", "false");
     ck_assert(!(query->flag & REMOTING_FLAG_ONEWAY));
     struct remoting_cmd response = {.code = code, .opaque = query->opaque, .body = str_of(body)};
-    pushes_on_response(&(struct request){.cmd = &response, .handle.id = connection, .user = &rig.f});
+    pushes_on_response(rig.m.pushes, &(struct request){.cmd = &response, .handle.id = connection});
 }
 
 START_TEST(java_gets_all_tags_at_once_and_compares_them_itself)

@@ -3,12 +3,12 @@
  * new group begins.
  */
 #include "broker/context/counters.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static uint64_t now_offset(void)
 {
     uint64_t offset = UINT64_MAX;
-    (void)!gather_offset(rig.f.gather, STR("g"), STR("T"), 0, &offset);
+    (void)!gather_offset(rig.m.gather, STR("g"), STR("T"), 0, &offset);
     return offset;
 }
 
@@ -136,7 +136,7 @@ START_TEST(many_commits_go_one_entry_after_the_other)
     rig_settle();
     rig.proposed = 0;
     for (uint32_t i = 0; i < 3000; i++)
-        ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("W"), i, 0, NULL, NULL), 0);
+        ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("W"), i, 0, NULL, NULL), 0);
     query(2, "g", "0");
     commit(3, "0", "1"); /* somebody waits for the last one */
     rig_settle();
@@ -227,7 +227,7 @@ START_TEST(too_many_wait_for_offsets)
     uint32_t told = 0, asked = 0;
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
     rig_settle();
-    while (gather_commit(rig.f.gather, STR("g"), STR("T"), 0, 1, on_told, &told) == 0)
+    while (gather_commit(rig.m.gather, STR("g"), STR("T"), 0, 1, on_told, &told) == 0)
         ck_assert_uint_lt(asked++, 1000000);
     for (int i = 1; i <= 3; i += 2) {
         commit(i, "1", "0");

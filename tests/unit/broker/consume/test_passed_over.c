@@ -5,7 +5,7 @@
 static struct place report(void)
 {
     struct place place = {0};
-    passed_over_describe(&rig.f, queue_of_t(0), &place);
+    passed_over_describe(rig.m.group_progress, queue_of_t(0), &place);
     return place;
 }
 
@@ -43,7 +43,7 @@ START_TEST(a_message_counts_once_until_the_offset_is_reset)
         ck_assert(counted(passed_over) == count && report().passed_over == count);
         ck_assert_uint_eq(report().passed_over_ms, first_ms);
     }
-    passed_over_forget(&rig.f, queue_of_t(0));
+    passed_over_forget(rig.m.group_progress, queue_of_t(0));
     ck_assert_uint_eq(report().passed_over, 0);
     ck_assert_str_eq(read_tags(1, 1, 1), "");
     ck_assert(counted(passed_over) == 3 && report().passed_over_ms == first_ms + 1);
@@ -57,7 +57,7 @@ START_TEST(the_report_ends_a_day_after_the_last_such_message)
     store_tags("B");
     ck_assert_str_eq(read_tags(1, 1, 0), "");
     /* Check cannot report a test in which a day passes, so the record is made older. */
-    pulls_on_passed_over(rig.f.pulls, queue_of_t(0))->last_ms -= 24 * HOUR_MS - 2;
+    pulls_on_passed_over(rig.m.pulls, queue_of_t(0))->last_ms -= 24 * HOUR_MS - 2;
     store_tags("C");
     ck_assert_str_eq(read_tags(1, 1, 1), "");
     ck_assert_uint_eq(report().passed_over, 1);
@@ -79,7 +79,7 @@ START_TEST(a_row_that_has_left_the_cache_counts_with_an_earlier_time)
     }
     evict_index();
     uint64_t offset = _i ? ROWS_PER_BLOCK : 0;
-    passed_over_note(&rig.f, queue_of_t(0), offset, &(struct crop){.next = offset + 1});
+    passed_over_note(rig.m.group_progress, queue_of_t(0), offset, &(struct crop){.next = offset + 1});
     ck_assert_uint_eq(report().passed_over, 1);
     ck_assert_uint_eq(report().passed_over_ms, _i ? earlier_ms : 1);
 }

@@ -2,7 +2,7 @@
  * Pulls: what each offset is answered with, filters, long polling, bytes from the disk.
  */
 #include "broker/context/counters.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define SUSPENDED "6" /* suspend | subscription */
 #define AT_ONCE   "4"
@@ -155,12 +155,12 @@ START_TEST(arrival_wakes)
 {
     pull(1, "0", "3", SUSPENDED, "*");
     pull(2, "1", "0", SUSPENDED, "*");
-    ck_assert_uint_eq(hold_count(rig.f.hold), 2);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 2);
     send_tagged("T", "a");
     rig_expect(1, RC_SUCCESS);
     ck_assert_int_eq(rig_number(1, "nextBeginOffset"), 4);
     ck_assert(!rig_answered(2)); /* another queue */
-    ck_assert_uint_eq(hold_count(rig.f.hold), 1);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 1);
     rig_expect_sleep();
 }
 END_TEST
@@ -202,7 +202,7 @@ START_TEST(a_changed_subscription_ends_a_held_pull)
 {
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "a", 1);
     pull(1, "0", "3", "2", "");
-    ck_assert_uint_eq(hold_count(rig.f.hold), 1);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 1);
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "a", 2); /* only told again */
     send_tagged("T", "b");
     ck_assert(!rig_answered(1));
@@ -224,7 +224,7 @@ START_TEST(time_is_up)
     rig_until(rig_answered(1));
     rig_expect(1, RC_PULL_NOT_FOUND);
     ck_assert_int_eq(rig_number(1, "nextBeginOffset"), 3);
-    ck_assert_uint_eq(hold_count(rig.f.hold), 0);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 0);
 }
 END_TEST
 
@@ -244,7 +244,7 @@ START_TEST(held_pulls_move_with_the_leader)
     pull(1, "0", "3", SUSPENDED, "*");
     rig.other_up = true;
     rig_role(false, OTHER);
-    ck_assert_uint_eq(hold_count(rig.f.hold), 0);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 0);
     rig_until(rig.relay_count == 1);
     ck_assert_uint_eq(gate_unanswered(rig.f.gate), 0); /* a long poll keeps nobody from ending */
     rig.other_up = false;
@@ -283,7 +283,7 @@ START_TEST(pulls_end_with_this_process)
     pull(1, "0", "3", SUSPENDED, "*");
     rig.lease = false; /* it has asked the other one to lead */
     rig_ask(2, PULL_MESSAGE, PULL_FIELDS("T", "0", "3", SUSPENDED, "*"));
-    hold_end_all(rig.f.hold);
+    hold_end_all(rig.m.hold);
     gate_end_pulls(rig.f.gate);
     ck_assert_uint_eq(gate_unanswered(rig.f.gate), 2);
     rig.other_up = true;
@@ -305,7 +305,7 @@ START_TEST(a_process_that_ends_waits_for_its_disk)
     rig.cold = true;
     pull(1, "0", "3", SUSPENDED, "BB");
     ck_assert_uint_eq(gate_unanswered(rig.f.gate), 0);
-    hold_end_all(rig.f.hold);
+    hold_end_all(rig.m.hold);
     gate_end_pulls(rig.f.gate);
     ck_assert_uint_eq(gate_unanswered(rig.f.gate), 1);
     rig_read_done(0);
@@ -628,7 +628,7 @@ START_TEST(an_offset_rides_once)
         loop_turn(rig.f.loop, 1);
         rig_settle();
     }
-    ck_assert_uint_eq(hold_count(rig.f.hold), 1);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 1);
     ck_assert_uint_eq(committed(), 3);
     send_tagged("T", "a");
     rig_expect(1, RC_SUCCESS);

@@ -22,17 +22,17 @@ START_TEST(a_pull_is_counted_and_recorded)
     finds(pull_at(8, 0), 12);
     size_t bytes = rig_answer(ASKED)->body.len;
     ck_assert(counted(pulls) == 1 && counted(pull_messages) == 2 && counted(pull_bytes) == bytes);
-    const struct flow_total *total = flows_total(rig.f.flows, topic_named("T")->uid, STR("g"));
+    const struct flow_total *total = flows_total(rig.m.flows, topic_named("T")->uid, STR("g"));
     ck_assert(total && total->messages == 2 && total->bytes == bytes);
     for (uint64_t offset = 7; offset < 12; offset++) {
         struct recent_pull seen;
-        ck_assert_uint_eq(recent_pulls(rig.f.recent, topic_named("T")->uid, 0, offset, &seen, 1),
+        ck_assert_uint_eq(recent_pulls(rig.m.recent, topic_named("T")->uid, 0, offset, &seen, 1),
                           offset >= 8);
         ck_assert(offset < 8 || (seen.given == (offset >= 10) && !strcmp(seen.client, "c")));
     }
-    uint64_t change = flows_next_change(rig.f.flows);
+    uint64_t change = flows_next_change(rig.m.flows);
     expect_next(pull_with(0, 0, "queueId", "1"), RC_PULL_NOT_FOUND, 0);
-    ck_assert(flows_changed(rig.f.flows, topic_named("T")->uid, change));
+    ck_assert(flows_changed(rig.m.flows, topic_named("T")->uid, change));
 }
 END_TEST
 
@@ -59,7 +59,7 @@ START_TEST(a_negative_offset_leads_to_the_groups_and_is_not_counted_as_late)
     commit("g", "T", 0, (uint64_t)_i);
     moves_to(pull_at(-1, OWN_FILTER), _i);
     ck_assert_uint_eq(counted(pulls_too_late), _i == 0);
-    ck_assert_ptr_null(pulls_last(rig.f.pulls, queue_of_t(0)).client);
+    ck_assert_ptr_null(pulls_last(rig.m.pulls, queue_of_t(0)).client);
 }
 END_TEST
 
@@ -254,12 +254,12 @@ START_TEST(a_new_queue_waits_for_the_old_one_of_its_keys)
     rig_settle();
     pass_ms(199);
     ck_assert(!rig_answered(HELD));
-    uint64_t change = flows_next_change(rig.f.flows);
+    uint64_t change = flows_next_change(rig.m.flows);
     pass_ms(201);
     expect_text(rig_answer(HELD)->remark, "OLDER_QUEUE_FIRST");
     /* It has finished all that it may have, so it does not count as stuck. */
-    ck_assert_uint_ge(pulls_last(rig.f.pulls, queue_of_t(4)).moved_ms, loop_now_ms(rig.f.loop) - 200);
-    ck_assert(flows_changed(rig.f.flows, topic_named("T")->uid, change));
+    ck_assert_uint_ge(pulls_last(rig.m.pulls, queue_of_t(4)).moved_ms, loop_now_ms(rig.f.loop) - 200);
+    ck_assert(flows_changed(rig.m.flows, topic_named("T")->uid, change));
     commit("g", "T", 0, 10); /* Message 10 came after the change, and has no key that has moved. */
     finds(pull_with(0, 0, "queueId", "4"), 1);
 }
@@ -473,7 +473,7 @@ START_TEST(the_pull_of_a_closed_connection_ends_without_an_answer)
     close_connection(1);
     if (_i == WHILE_FILTERED)
         rig_read_done(0);
-    ck_assert(!rig_answered(HELD) && hold_count(rig.f.hold) == 0 && counted(delivery_failures) == 0);
+    ck_assert(!rig_answered(HELD) && hold_count(rig.m.hold) == 0 && counted(delivery_failures) == 0);
 }
 END_TEST
 
@@ -485,7 +485,7 @@ START_TEST(a_closed_connection_takes_only_its_own_pulls_along)
         ask_pull(opaque, 10, OWN_FILTER | WAITS, NULL);
     }
     close_connection(1);
-    ck_assert_uint_eq(hold_count(rig.f.hold), 2);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 2);
     store_messages("T", 0, 1, "");
     ck_assert(!rig_answered(2) && rig_answered(3) && !rig_answered(4) && rig_answered(5));
     close_connection(2);
@@ -496,12 +496,12 @@ START_TEST(a_broker_that_ends_holds_no_pull_of_its_own_clients)
 {
     record_reader();
     ask_pull(HELD, 10, OWN_FILTER | WAITS, NULL);
-    hold_end_all(rig.f.hold);
+    hold_end_all(rig.m.hold);
     rig_expect(HELD, RC_PULL_NOT_FOUND);
     ask_pull(HELD, 10, OWN_FILTER | WAITS, NULL);
     rig_expect(HELD, RC_PULL_NOT_FOUND);
     rig_ask_relayed(1, false, PULL_MESSAGE, PULL_FIELDS("T", "0", "10", "6", "*"), NULL);
-    ck_assert_uint_eq(hold_count(rig.f.hold), 1);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 1);
     store_messages("T", 0, 1, "");
     ck_assert_uint_eq(rig.ticket_replies[1], 1);
 }

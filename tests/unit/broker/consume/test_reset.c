@@ -1,7 +1,7 @@
 /* An operator moves offsets: where to, and that no consumer undoes it. Group g is at 80 of 100 on queue 0 of T. */
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static int32_t last; /* opaque */
 
@@ -145,7 +145,7 @@ START_TEST(a_commit_on_its_way_is_void)
     rig.settings.offsets_gather_ms = 60000;
     reset("timestamp", "1030");
     rig_until(rig.pending_count == 1);
-    ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), 0, 90, NULL, NULL), 0);
+    ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("T"), 0, 90, NULL, NULL), 0);
     if (_i) {
         ask_commit("0", "90");
         rig_until(rig.pending_count == 2);

@@ -1,5 +1,7 @@
 /* How running consumers learn of a reset, and what they may pull and commit until they have. Group g is at 8 of 20. */
+#include "broker/consume/pull.h"
 #include "broker/consume/reset_notice.h"
+#include "broker/remoting/handlers.h"
 #include "tests/unit/broker/consume/consume_rig.h"
 
 #define KEY(queue) "'brokerName':'broker-a','queueId':" #queue ",'topic':'T'"
@@ -344,12 +346,14 @@ START_TEST(a_new_leader_knows_that_a_consumer_has_begun)
     reset_queue(0, 2);
     finds(pull_at(2, OWN_FILTER), 7);
     commit("g", "T", 0, 5);
-    guard_free(rig.f.guard);
-    rig.f.guard = guard_new(&rig.f);
+    struct guard *fresh = guard_new(&rig.f, rig.m.gather);
+    rig.m.pulling->guard = rig.m.consume_handlers->guard = fresh;
     ck_assert_int_eq(commit_one_way(6), 5);
     ck_assert_int_eq(commit_one_way(4), 4);
     moves_to(pull_at(7, OWN_FILTER), 4);
     finds(pull_at(3, OWN_FILTER), 8);
+    rig.m.pulling->guard = rig.m.consume_handlers->guard = rig.m.guard;
+    guard_free(fresh);
 }
 END_TEST
 

@@ -5,7 +5,7 @@
 #include "broker/state/readers/tombstones.h"
 #include "dledger/core/epoch.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define MINUTE_MS UINT64_C(60000)
 #define HOUR_MS   (60 * MINUTE_MS)
@@ -38,12 +38,12 @@ static void begin(void)
 static bool is_checked(void)
 {
     struct rewind_reader reader;
-    return rewind_find_reader(&rig.f, NULL, &queue, &reader);
+    return rewind_find_reader(&rig.f, rig.m.gather, NULL, &queue, &reader);
 }
 
 static void commit_safe_offset(void)
 {
-    ck_assert_int_eq(gather_commit(rig.f.gather, queue.group, queue.topic, 0, SAFE, NULL, NULL), 0);
+    ck_assert_int_eq(gather_commit(rig.m.gather, queue.group, queue.topic, 0, SAFE, NULL, NULL), 0);
     rig_settle();
 }
 
@@ -61,7 +61,7 @@ static void change_history(uint64_t ago_ms)
 
 static void pass_a_second(void)
 {
-    rewind_on_second(rig.f.rewind);
+    rewind_on_second(rig.m.rewind);
     rig_settle();
 }
 
@@ -85,18 +85,18 @@ START_TEST(a_confirmation_covers_what_was_read_beyond_the_stale_offset)
     uint64_t back_to;
     commit_safe_offset();
     change_history(0);
-    ck_assert(rewind_find_reader(&rig.f, &request, &queue, &reader));
-    ck_assert_int_eq(rewind_judge_pull(rig.f.rewind, &reader, pull, &back_to), REWIND_BACK);
+    ck_assert(rewind_find_reader(&rig.f, rig.m.gather, &request, &queue, &reader));
+    ck_assert_int_eq(rewind_judge_pull(rig.m.rewind, &reader, pull, &back_to), REWIND_BACK);
     request.client_id = NULL; /* So the first confirmation that is saved has all that was read. */
     pull.offset = back_to;
-    ck_assert_int_eq(rewind_judge_pull(rig.f.rewind, &reader, pull, &back_to), REWIND_PASS);
+    ck_assert_int_eq(rewind_judge_pull(rig.m.rewind, &reader, pull, &back_to), REWIND_PASS);
     request.client_id = client_id;
     pull.offset = READ;
-    ck_assert_int_eq(rewind_judge_pull(rig.f.rewind, &reader, pull, &back_to), REWIND_PASS);
+    ck_assert_int_eq(rewind_judge_pull(rig.m.rewind, &reader, pull, &back_to), REWIND_PASS);
     pass_a_second();
 
     struct request carrier = {.cmd = &(struct remoting_cmd){.code = PULL_MESSAGE}};
-    struct rewind *next_leader = rewind_new(&rig.f);
+    struct rewind *next_leader = rewind_new(&rig.f, rig.m.retention);
     for (uint64_t offset = SAFE + 1; offset <= END; offset++) {
         bool is_covered = offset > STALE && offset <= READ;
         ck_assert_int_eq(rewind_is_confirmed(next_leader, &reader, offset), is_covered);
@@ -115,12 +115,12 @@ START_TEST(a_pull_at_a_told_offset_passes_only_if_its_sender_starts_there)
     uint64_t back_to;
     commit_safe_offset();
     change_history(is_old ? 11 * MINUTE_MS : 5 * MINUTE_MS);
-    ck_assert(rewind_find_reader(&rig.f, &request, &queue, &reader));
-    rewind_on_offset_query(rig.f.rewind, &reader, !has_asked);
-    rewind_on_told(rig.f.rewind, &reader, END);
+    ck_assert(rewind_find_reader(&rig.f, rig.m.gather, &request, &queue, &reader));
+    rewind_on_offset_query(rig.m.rewind, &reader, !has_asked);
+    rewind_on_told(rig.m.rewind, &reader, END);
     struct rewind_pull pull = {
         .offset = END, .queue_end = END, .shares_queues = is_sharing_push, .obeys = true};
-    ck_assert_int_eq(rewind_judge_pull(rig.f.rewind, &reader, pull, &back_to),
+    ck_assert_int_eq(rewind_judge_pull(rig.m.rewind, &reader, pull, &back_to),
                      has_asked || (is_old && !is_sharing_push) ? REWIND_PASS : REWIND_BACK);
 }
 END_TEST
@@ -130,7 +130,7 @@ END_TEST
 static uint64_t committed_offset(void)
 {
     uint64_t offset;
-    ck_assert_int_eq(gather_offset(rig.f.gather, queue.group, queue.topic, 0, &offset), 0);
+    ck_assert_int_eq(gather_offset(rig.m.gather, queue.group, queue.topic, 0, &offset), 0);
     return offset;
 }
 
@@ -153,10 +153,10 @@ END_TEST
 START_TEST(a_group_without_offsets_starts_at_the_change_as_long_as_the_checks_last)
 {
     uint64_t offset;
-    ck_assert_int_eq(rewind_start_offset(&rig.f, &queue, &offset), ERR_NOT_FOUND);
+    ck_assert_int_eq(rewind_start_offset(&rig.f, rig.m.gather, &queue, &offset), ERR_NOT_FOUND);
     change_history(71 * HOUR_MS);
     fill_to(STALE);
-    ck_assert_int_eq(rewind_start_offset(&rig.f, &queue, &offset), 0);
+    ck_assert_int_eq(rewind_start_offset(&rig.f, rig.m.gather, &queue, &offset), 0);
     ck_assert_uint_eq(offset, SAFE);
 }
 END_TEST
@@ -194,8 +194,8 @@ START_TEST(an_offset_beyond_a_deleted_queue_is_stale_only_if_the_history_has_cha
     recreate_topic();
     if (has_changed)
         change_history(0);
-    ck_assert(rewind_find_reader(&rig.f, &request, &queue, &reader));
-    ck_assert_int_eq(rewind_judge_pull(rig.f.rewind, &reader, pull, &back_to),
+    ck_assert(rewind_find_reader(&rig.f, rig.m.gather, &request, &queue, &reader));
+    ck_assert_int_eq(rewind_judge_pull(rig.m.rewind, &reader, pull, &back_to),
                      is_beyond && !has_changed ? REWIND_PASS : REWIND_BACK);
     ck_assert_uint_eq(back_to, 0);
 }

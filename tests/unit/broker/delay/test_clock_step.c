@@ -1,7 +1,7 @@
 /* test_clock_step.c - which messages count as stamped by a clock that was set back. */
 #include "broker/delay/clock_step.h"
 
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define HOUR UINT64_C(3600000)
 #define NOON (1000 * HOUR)

@@ -10,7 +10,7 @@
 #include "proto/command.pb-c.h"
 #include "tests/lib/hang_guard.h"
 #include "tests/lib/paused_clock.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define NOW_MS 1700000000000ull
 

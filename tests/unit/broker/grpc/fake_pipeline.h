@@ -8,8 +8,8 @@
 #define TESTS_UNIT_BROKER_GRPC_FAKE_PIPELINE_H
 
 #include "common/rpc/lines.h"
-#include "tests/unit/broker/front/rig.h"
 #include "tests/unit/broker/grpc/fake_transport.h"
+#include "tests/unit/broker/process/rig.h"
 
 struct sent {
     struct remoting_cmd cmd;
@@ -184,17 +184,17 @@ static inline void carry_out(struct sent *sent)
 {
     struct request req = sent->request;
     req.identity.admitted = req.repeated = true;
-    ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
+    ck_assert_int_eq(dispatch_request(rig.m.dispatch, &req), 0);
     settle();
 }
 
 static inline void open_pipeline(void)
 {
     static const struct dispatch_row any = {.name = "any other"};
-    run_in_broker = rig.f.dispatch.run;
-    rig.f.dispatch.run = keep_request;
-    rig.f.dispatch.on_response = keep_response;
-    rig.f.dispatch.otherwise = &any;
+    run_in_broker = rig.m.dispatch->run;
+    rig.m.dispatch->run = keep_request;
+    rig.m.dispatch->on_response = keep_response;
+    rig.m.dispatch->otherwise = &any;
     rig.transport.relay = keep_relay;
 }
 

@@ -418,7 +418,7 @@ static void open_gateway(void)
     open_pipeline();
     rig.settings.grpc_port = 8081;
     struct err err;
-    ck_assert_int_eq(messaging_open(&rig.f, NULL, &messaging, &err), 0);
+    ck_assert_int_eq(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, NULL, &messaging, &err), 0);
     app = new_sdk("app@1", APP_IP);
     settle();
 }
@@ -426,7 +426,7 @@ static void open_gateway(void)
 /* It takes the broker's own steps of a shutdown, with whatever the test has left unfinished. */
 static void close_gateway(void)
 {
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     messaging_close(messaging);
     ck_assert(!server.listener && (!to_groups.last || to_groups.last->is_answered));
     lose_all(&to_leader);

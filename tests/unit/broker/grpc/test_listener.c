@@ -13,7 +13,7 @@ START_TEST(test_without_a_port_there_is_no_service)
     struct messaging *none = NULL;
     struct err err;
     rig.settings.grpc_port = 0;
-    ck_assert(messaging_open(&rig.f, NULL, &none, &err) == 0 && !none);
+    ck_assert(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, NULL, &none, &err) == 0 && !none);
     ck_assert(!messaging_on_relay(none, 1, &(struct dl_relay){0}) && !messaging_owes_responses(none));
     ck_assert_uint_eq(messaging_stats(none).connections, 0);
     messaging_drain(none);
@@ -28,7 +28,7 @@ START_TEST(test_a_port_in_use_is_reported_with_its_setting)
     struct messaging *second = NULL;
     struct err err;
     server.is_port_taken = true;
-    ck_assert_int_eq(messaging_open(&rig.f, NULL, &second, &err), ERR_LOCKED);
+    ck_assert_int_eq(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, NULL, &second, &err), ERR_LOCKED);
     ck_assert_str_eq(err.text, "grpcServerPort: the port is in use");
     messaging_close(second);
     messaging_free(second);
@@ -183,7 +183,7 @@ START_TEST(test_a_stopped_pipeline_gets_no_request)
 {
     struct grpc_call *stream = announce(&app, producer_settings());
     const struct client_handle handle = handle_of(&app);
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     expect_code(start_send(&app, new_message("body")), HA_NOT_AVAILABLE);
     ck_assert(!is_serving());
     struct remoting_out out;

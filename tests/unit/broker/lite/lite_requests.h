@@ -3,8 +3,8 @@
 #define TESTS_UNIT_BROKER_LITE_LITE_REQUESTS_H
 
 #include "common/protocol/pop.h"
-#include "tests/unit/broker/front/clocked_rig.h"
 #include "tests/unit/broker/lite/lite_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define HELD     2 /* The opaque of a request that waits. */
 #define WILDCARD ",\"+lite.sub.wildcard\":\"true\""

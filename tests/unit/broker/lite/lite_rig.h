@@ -5,7 +5,7 @@
 #include "broker/retention/retention.h"
 #include "broker/state/light/light.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
 
 static inline int32_t call_with_body(int32_t code, const char *body)
 {
@@ -81,7 +81,7 @@ static inline void tick_at(uint64_t clock_ms)
 /* Makes all messages so far older by the retention clock. */
 static inline void age_by_minutes(uint64_t minutes)
 {
-    uint64_t now_ms = retention_expiry(rig.f.retention).clock_ms;
+    uint64_t now_ms = retention_expiry(rig.m.retention).clock_ms;
     tick_at(now_ms);
     tick_at(now_ms + minutes * 60000);
 }

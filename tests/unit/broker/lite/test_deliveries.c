@@ -20,7 +20,7 @@ START_TEST(a_response_has_the_fields_of_an_ordered_pop)
     ck_assert_uint_eq(pops("0 1", NULL), clock_wall_ms());
     ck_assert(rig_number(ASKED, "invisibleTime") == 60000 && rig_number(ASKED, "reviveQid") == 999);
     expect_field(rig_answer(ASKED), "orderCountInfo", "0;0");
-    const struct flow_total *total = flows_total(rig.f.flows, topic_named("T")->uid, STR("g"));
+    const struct flow_total *total = flows_total(rig.m.flows, topic_named("T")->uid, STR("g"));
     ck_assert(total && total->messages == 2 && total->bytes == rig_answer(ASKED)->body.len);
     ck_assert_ptr_nonnull(
         state_reader(rig.f.state, &(struct reader_id){topic_named("T")->uid, STR(READER_ALL_LITE_TOPICS),
@@ -148,7 +148,7 @@ START_TEST(each_client_is_woken_only_by_its_own_lite_topics)
     ask_pop(HELD + 2, WAITS, "consumerGroup", "h");
     static const char *const names[] = {"a", "x", "y"};
     for (int32_t i = 0; i < 3; i++) {
-        ck_assert_uint_eq(hold_count(rig.f.hold), 3 - (uint64_t)i);
+        ck_assert_uint_eq(hold_count(rig.m.hold), 3 - (uint64_t)i);
         send_lite(names[i], 0);
         rig_expect(HELD + i, RC_SUCCESS);
     }
@@ -205,7 +205,7 @@ START_TEST(a_waiting_pop_takes_nothing_without_its_client_its_leader_or_its_righ
     rig.transferring = _i == HAND_OVER;
     rig.proposed = 0;
     rig_commit();
-    ck_assert(rig.pending_count == 0 && hold_count(rig.f.hold) == 0);
+    ck_assert(rig.pending_count == 0 && hold_count(rig.m.hold) == 0);
     ck_assert_int_eq(rig_answered(HELD), _i == USER_IS_DELETED);
     rig.lease = true;
     rig.transferring = false;

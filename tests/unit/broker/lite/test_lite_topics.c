@@ -547,8 +547,8 @@ START_TEST(the_lag_counts_each_unacknowledged_message_once)
     succeeds(ack(1, pop_time()));
     bind_group("later", ""); /* A round that lists this group has seen the ack. */
     uint32_t uid = state_topic(rig.f.state, STR("T"))->uid;
-    rig_settle_until(lite_lag_after(&rig.f, uid, "g"));
-    struct place place = lite_lag_after(&rig.f, uid, "")->place;
+    rig_settle_until(lite_lag_after(rig.m.lite, uid, "g"));
+    struct place place = lite_lag_after(rig.m.lite, uid, "")->place;
     ck_assert_uint_eq(place.end, 4);
     ck_assert_uint_eq(place.in_flight, 2);
     ck_assert(place.retried == 0 && place.max_attempt == 1);

@@ -188,9 +188,9 @@ static void count_lag(void)
 
 static const struct lite_lag *find_lag(const char *topic, const char *group)
 {
-    const struct lite_lag *lag = lite_lag_after(&rig.f, 0, "");
+    const struct lite_lag *lag = lite_lag_after(rig.m.lite, 0, "");
     while (lag && (lag->topic_uid != topic_named(topic)->uid || strcmp(lag->group, group) != 0))
-        lag = lite_lag_after(&rig.f, lag->topic_uid, lag->group);
+        lag = lite_lag_after(rig.m.lite, lag->topic_uid, lag->group);
     return lag;
 }
 
@@ -228,15 +228,16 @@ START_TEST(a_group_lags_on_the_lite_topics_that_it_reads)
     succeeds(control("COMPLETE_REMOVE", "group:\"former\""));
     for (int round = 0; round < 2; round++) {
         count_lag();
-        const struct lite_lag *lag = lite_lag_after(&rig.f, 0, "");
-        for (int i = 0; i < COUNT(expected); i++, lag = lite_lag_after(&rig.f, lag->topic_uid, lag->group)) {
+        const struct lite_lag *lag = lite_lag_after(rig.m.lite, 0, "");
+        for (int i = 0; i < COUNT(expected);
+             i++, lag = lite_lag_after(rig.m.lite, lag->topic_uid, lag->group)) {
             ck_assert_str_eq(lag->group, expected[i].group);
             ck_assert_msg(lag->place.end == expected[i].lag, "%s: %d", lag->group, (int)lag->place.end);
         }
         ck_assert(lag == find_lag("U", "a") && lag->place.end == 0);
         lag = find_lag("U", "u");
         ck_assert_uint_eq(lag->place.end, 1);
-        ck_assert_ptr_null(lite_lag_after(&rig.f, lag->topic_uid, lag->group));
+        ck_assert_ptr_null(lite_lag_after(rig.m.lite, lag->topic_uid, lag->group));
     }
 }
 END_TEST
@@ -301,14 +302,14 @@ START_TEST(a_group_stands_still_while_it_is_online_and_takes_nothing)
     ck_assert_uint_eq(place_of("g").still_ms, still_ms);
     uint64_t moved_ms = clock_wall_ms();
     commit("g", "%LMQ%$T$a", 0, 1);
-    uint64_t change = flows_next_change(rig.f.flows);
+    uint64_t change = flows_next_change(rig.m.flows);
     pass_ms(4 * SECOND_MS);
     struct place p = place_of("g");
     ck_assert(p.pulled_ms > moved_ms && p.pulled_ms <= moved_ms + 1200 && p.still_ms == p.pulled_ms);
-    ck_assert(flows_changed(rig.f.flows, topic_named("T")->uid, change));
-    change = flows_next_change(rig.f.flows);
+    ck_assert(flows_changed(rig.m.flows, topic_named("T")->uid, change));
+    change = flows_next_change(rig.m.flows);
     count_lag();
-    ck_assert(!flows_changed(rig.f.flows, topic_named("T")->uid, change));
+    ck_assert(!flows_changed(rig.m.flows, topic_named("T")->uid, change));
     pops("1 2", NULL); /* While all is in flight, it has nothing to take. */
     pass_ms(4 * SECOND_MS);
     ck_assert_uint_ge(place_of("g").still_ms, clock_wall_ms() - 1200);
@@ -339,7 +340,7 @@ START_TEST(a_lag_is_reported_no_longer_than_it_applies)
 {
     fill("a", 1);
     count_lag();
-    ck_assert_ptr_nonnull(lite_lag_after(&rig.f, 0, ""));
+    ck_assert_ptr_nonnull(lite_lag_after(rig.m.lite, 0, ""));
     uint32_t uid = topic_named("T")->uid;
     if (_i == STEPS_DOWN)
         rig_role(false, OTHER);
@@ -350,11 +351,11 @@ START_TEST(a_lag_is_reported_no_longer_than_it_applies)
     if (_i == PARENT_IS_DELETED)
         succeeds(call(DELETE_TOPIC_IN_BROKER, "topic", "T"));
     if (_i < READS_THE_PARENT) {
-        uint64_t change = flows_next_change(rig.f.flows);
+        uint64_t change = flows_next_change(rig.m.flows);
         count_lag();
-        ck_assert(flows_changed(rig.f.flows, uid, change));
+        ck_assert(flows_changed(rig.m.flows, uid, change));
     }
-    ck_assert_ptr_null(lite_lag_after(&rig.f, 0, ""));
+    ck_assert_ptr_null(lite_lag_after(rig.m.lite, 0, ""));
 }
 END_TEST
 

@@ -42,7 +42,8 @@ static void begin(void)
         send_number(1, n, TO_Q);
         skip_ms(SECOND_MS);
     }
-    reader_tracker_on_light(&rig.f, STR("g"), 0, STR("%LMQ%q")); /* The first pull would wait for this. */
+    reader_tracker_on_light(rig.m.reader_tracker, STR("g"), 0,
+                            STR("%LMQ%q")); /* The first pull would wait for this. */
     rig_settle();
 }
 
@@ -153,7 +154,7 @@ START_TEST(a_waiting_pull_ends_with_its_client_its_leader_or_its_right)
     if (_i == CLIENT_GOES)
         close_connection(1);
     if (_i == BROKER_ENDS)
-        hold_end_all(rig.f.hold);
+        hold_end_all(rig.m.hold);
     if (_i == LEADER_CHANGES)
         rig_role(false, OTHER);
     if (_i == USER_IS_DELETED) {
@@ -161,7 +162,7 @@ START_TEST(a_waiting_pull_ends_with_its_client_its_leader_or_its_right)
         send_more(1);
     }
     rig_settle();
-    ck_assert(hold_count(rig.f.hold) == 0 && relayed_count(PULL_MESSAGE) == (_i == LEADER_CHANGES));
+    ck_assert(hold_count(rig.m.hold) == 0 && relayed_count(PULL_MESSAGE) == (_i == LEADER_CHANGES));
     if (_i == BROKER_ENDS || _i == USER_IS_DELETED)
         rig_expect(HELD, _i == BROKER_ENDS ? RC_PULL_NOT_FOUND : RC_NO_PERMISSION);
     else
@@ -218,7 +219,7 @@ START_TEST(a_pull_commits_its_offset_once)
     ask_pull(HELD, 5, COMMITS | SUSPENDS, "commitOffset", "2");
     commit("g", "%LMQ%q", 0, 5);
     lead_again();
-    ck_assert(hold_count(rig.f.hold) == 1 && committed() == 5);
+    ck_assert(hold_count(rig.m.hold) == 1 && committed() == 5);
 }
 END_TEST
 

@@ -237,9 +237,9 @@ START_TEST(no_deletion_of_a_lite_topic_overtakes_a_new_reader)
     put_parent("+lite.topic.expiration=60");
     store_many(PROP_LITE_TOPIC, "a", 1, 1, clock_wall_ms() - (_i == BY_EXPIRY ? 2 * HOUR_MS : 0));
     age_by_minutes(_i == BY_EXPIRY ? 120 : 0);
-    reader_tracker_on_light(&rig.f, STR("g"), 0, STR("%LMQ%other"));
+    reader_tracker_on_light(rig.m.reader_tracker, STR("g"), 0, STR("%LMQ%other"));
     rig_until(rig.pending_count == 1); /* The next reader waits for this entry. */
-    reader_tracker_on_light(&rig.f, STR("g"), topic_named("T")->uid, STR("a0"));
+    reader_tracker_on_light(rig.m.reader_tracker, STR("g"), topic_named("T")->uid, STR("a0"));
     if (_i == BY_NAME)
         rig_ask(HELD, DELETE_TOPIC_IN_BROKER, "topic", "%LMQ%$T$a0");
     if (_i == WITH_ITS_PARENT)

@@ -1,6 +1,6 @@
 /* test_append.c - what the leader of a migration does about the room on its disk. */
 #include "broker/service/level.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static void begin(void)
 {

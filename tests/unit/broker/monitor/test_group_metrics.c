@@ -6,7 +6,7 @@
 #include "broker/service/leaders.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define ROCKETMQ "{cluster=\"DefaultCluster\",node_type=\"broker\",node_id=\"broker-a\",broker=\"broker-a\""
 
@@ -23,7 +23,7 @@ static void keep(struct bld *out)
 static void look(void)
 {
     struct bld out = bld_of(sizeof text - 1);
-    group_metrics_print(&rig.f, "ours=\"1\"", &out);
+    group_metrics_print(&rig.f, rig.m.stuck, rig.m.delays, "ours=\"1\"", &out);
     keep(&out);
 }
 
@@ -31,7 +31,8 @@ static void look(void)
 static uint32_t count_page(enum inventory_page page, void (*meddle)(void), uint32_t after)
 {
     struct bld out = bld_of(sizeof text - 1);
-    struct inventory *c = inventory_new(&rig.f, page, STR(""), STR(""));
+    struct inventory *c = inventory_new(&rig.f, rig.m.flows, rig.m.throttle, rig.m.slots, rig.m.lite,
+                                        rig.m.group_progress, page, STR(""), STR(""));
     uint32_t pieces = 0;
     while (inventory_next(c, &out))
         if (++pieces == after)

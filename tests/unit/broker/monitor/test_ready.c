@@ -5,7 +5,7 @@
 #include "broker/monitor/ready.h"
 #include "broker/service/create.h"
 #include "common/net/conn.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static struct listener *listener;
 static struct registrar *registrar;
@@ -57,7 +57,7 @@ static void begin(void)
     snprintf(rig.f.address, sizeof rig.f.address, "127.0.0.1:10911");
     ck_assert_int_eq(listener_open(rig.f.loop, "127.0.0.1", 0, &ops, &limits, NULL, &listener, &err), 0);
     snprintf(address, sizeof address, "127.0.0.1:%u", listener_port(listener));
-    ck_assert_int_eq(registrar_new(&rig.f, address, &registrar, &err), 0);
+    ck_assert_int_eq(registrar_new(&rig.f, rig.m.replica_drain, address, &registrar, &err), 0);
 }
 
 static void end(void)
@@ -72,14 +72,14 @@ static void end(void)
 static void expect_missing(const char *what)
 {
     char why[READY_TEXT_MAX];
-    ck_assert(!is_ready(&rig.f, registrar, why));
+    ck_assert(!is_ready(&rig.f, rig.m.damage, rig.m.replica_drain, registrar, why));
     ck_assert_msg(strstr(why, what) != NULL, "\"%s\" does not say \"%s\"", why, what);
 }
 
 static void expect_ready(void)
 {
     char why[READY_TEXT_MAX];
-    ck_assert_msg(is_ready(&rig.f, registrar, why), "not ready: %s", why);
+    ck_assert_msg(is_ready(&rig.f, rig.m.damage, rig.m.replica_drain, registrar, why), "not ready: %s", why);
 }
 
 START_TEST(a_leader_is_ready_when_the_nameserver_knows_the_templates)

@@ -3,8 +3,8 @@
 #define TESTS_UNIT_BROKER_POP_CLOCKED_POPS_H
 
 #include "broker/pop/steps.h"
-#include "tests/unit/broker/front/clocked_rig.h"
 #include "tests/unit/broker/pop/pop_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define POPPED   2 /* The opaque of pops(). */
 #define HELD     3 /* The first opaque of the pops that wait. */

@@ -5,7 +5,7 @@
 #include "broker/service/level.h"
 #include "broker/state/leases/leases.h"
 #include "common/protocol/pop.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define SCRATCH 400 /* The helpers below use this opaque. */
 #define LONG_MS "600000"

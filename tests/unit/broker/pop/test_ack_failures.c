@@ -337,8 +337,8 @@ START_TEST(an_entry_is_filled_up_to_its_limits)
         steps[i] = (struct lease_step){.kind = rows[_i].kind, .count = rows[_i].messages};
     int first = -1, second = -1;
     uint32_t uid = topic_named("T")->uid;
-    steps_add(rig.f.pops->steps, STR("g"), uid, steps, rows[_i].steps, note_outcome, &first);
-    steps_add(rig.f.pops->steps, STR("g"), uid, &(struct lease_step){.kind = LEASE_ACK, .count = 1}, 1,
+    steps_add(rig.m.pops->steps, STR("g"), uid, steps, rows[_i].steps, note_outcome, &first);
+    steps_add(rig.m.pops->steps, STR("g"), uid, &(struct lease_step){.kind = LEASE_ACK, .count = 1}, 1,
               note_outcome, &second);
     run_loop();
     ck_assert_uint_eq(rig_commit(), rows[_i].entries);

@@ -7,7 +7,7 @@
 
 static struct dispatcher *dispatcher(void)
 {
-    return dispatcher_find(rig.f.pops, STR("g"), state_topic(rig.f.state, STR("T"))->uid);
+    return dispatcher_find(rig.m.pops, STR("g"), state_topic(rig.f.state, STR("T"))->uid);
 }
 
 /* The next leader has only the replicated state. */
@@ -82,11 +82,11 @@ START_TEST(the_record_goes_with_its_filters_its_group_and_its_topic)
         expect(RC_SUCCESS, DELETE_SUBSCRIPTIONGROUP, NULL, "groupName", "g");
     if (_i == 2)
         expect(RC_SUCCESS, DELETE_TOPIC_IN_BROKER, NULL, "topic", "T");
-    struct dispatcher *d = dispatcher_find(rig.f.pops, STR("g"), uid);
+    struct dispatcher *d = dispatcher_find(rig.m.pops, STR("g"), uid);
     group_filters_check(&d->filters, loop_now_ms(rig.f.loop) + FILTER_SET_KEEP_MS);
     rig_settle();
     ck_assert_uint_eq(state_pop_filters(rig.f.state, STR("g"), uid).len, 0);
-    ck_assert_uint_eq(rig.f.pops->filter_bytes, 0);
+    ck_assert_uint_eq(rig.m.pops->filter_bytes, 0);
 }
 END_TEST
 

@@ -11,7 +11,7 @@ START_TEST(a_pop_waits_at_most_35_s)
     ask_pop(1, "1", PLAIN, "pollTime", wanted_ms[_i]);
     uint64_t after_ms = loop_now_ms(rig.f.loop), wait_ms = _i == 0 ? 34000 : 35000;
     const struct dispatcher *d =
-        dispatcher_find(rig.f.pops, STR("g"), state_topic(rig.f.state, STR("T"))->uid);
+        dispatcher_find(rig.m.pops, STR("g"), state_topic(rig.f.state, STR("T"))->uid);
     rig_settle_until(!TAILQ_EMPTY(&d->waiting));
     ck_assert_uint_ge(TAILQ_FIRST(&d->waiting)->held.until_ms, before_ms + wait_ms);
     ck_assert_uint_le(TAILQ_FIRST(&d->waiting)->held.until_ms, after_ms + wait_ms);
@@ -20,7 +20,7 @@ END_TEST
 
 static bool is_reported_full(void)
 {
-    return lag_of(&rig.f, STR("g"), state_topic(rig.f.state, STR("T")), 0).place.leases_full;
+    return lag_of(rig.m.group_progress, STR("g"), state_topic(rig.f.state, STR("T")), 0).place.leases_full;
 }
 
 /* A busy key has so many messages before that of another key, while other groups have so many leases. */

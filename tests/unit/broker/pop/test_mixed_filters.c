@@ -14,7 +14,7 @@ static uint32_t topic_uid(void)
 
 static struct dispatcher *dispatcher(void)
 {
-    return dispatcher_find(rig.f.pops, STR("g"), topic_uid());
+    return dispatcher_find(rig.m.pops, STR("g"), topic_uid());
 }
 
 static void expect_pop(const char *tags, const char *expected)

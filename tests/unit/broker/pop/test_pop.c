@@ -134,9 +134,9 @@ START_TEST(a_changed_filter_ends_the_expired_leases_that_it_rejects)
     pop_now(1, "32", PLAIN);
     for (uint32_t i = 0; i < 3; i++)
         nack(handle_of(1, i));
-    struct dispatcher *d = dispatcher_find(rig.f.pops, STR("g"), state_topic(rig.f.state, STR("T"))->uid);
+    struct dispatcher *d = dispatcher_find(rig.m.pops, STR("g"), state_topic(rig.f.state, STR("T"))->uid);
     filter_set_expire(&d->filters.set, loop_now_ms(rig.f.loop) + FILTER_SET_KEEP_MS,
-                      &rig.f.pops->filter_bytes);
+                      &rig.m.pops->filter_bytes);
     pop_now(2, "32", "exp", "y");
     expect_messages(2, "b'");
     ck_assert_uint_eq(committed(0), 1);
@@ -184,7 +184,7 @@ START_TEST(waiting_pops_are_served_in_turn)
 {
     for (int32_t opaque = 1; opaque <= 2; opaque++) {
         ask_pop(opaque, "32", WAITS);
-        rig_settle_until(hold_count(rig.f.hold) == (uint64_t)opaque);
+        rig_settle_until(hold_count(rig.m.hold) == (uint64_t)opaque);
     }
     expect(RC_SUCCESS, POLLING_INFO, NULL, QUEUE_FIELDS);
     ck_assert_int_eq(rig_number(SCRATCH, "pollingNum"), 2);
@@ -204,7 +204,7 @@ END_TEST
 START_TEST(waiting_and_proposed_pops_go_to_the_next_leader)
 {
     ask_pop(1, "1", WAITS, "queueId", "1");
-    rig_settle_until(hold_count(rig.f.hold) == 1);
+    rig_settle_until(hold_count(rig.m.hold) == 1);
     put("0", "a", "");
     ask_pop(2, "1", "queueId", "0");
     rig_until(rig.pending_count == 1);
@@ -225,7 +225,7 @@ END_TEST
 START_TEST(a_waiting_pop_is_refused_when_it_may_read_no_longer)
 {
     ask_pop(1, "1", WAITS);
-    rig_settle_until(hold_count(rig.f.hold) == 1);
+    rig_settle_until(hold_count(rig.m.hold) == 1);
     put_group("\"consumeEnable\":false");
     put("0", "a", "");
     rig_settle_until(rig_answered(1));
@@ -258,7 +258,7 @@ START_TEST(messages_for_a_client_that_has_gone_are_released)
     ck_assert_int_eq(remoting_encode(&out, NULL, 0, &frame), 0);
     client_is_open = true;
     struct request req = {.frame = buf_str(frame), .handle = {&ops, NULL, 7}, .reply = rig_client()};
-    ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
+    ck_assert_int_eq(dispatch_request(rig.m.dispatch, &req), 0);
     buf_unref(frame);
     rig_until(rig.pending_count == 1);
     client_is_open = false;
@@ -277,7 +277,7 @@ START_TEST(peek_and_notification_take_nothing)
 {
     expect(RC_PULL_NOT_FOUND, PEEK_MESSAGE, NULL, QUEUE_FIELDS, "maxMsgNums", "9");
     rig_ask(1, NOTIFICATION, QUEUE_FIELDS, WAITS);
-    rig_settle_until(hold_count(rig.f.hold) == 1);
+    rig_settle_until(hold_count(rig.m.hold) == 1);
     put("0", "a", "");
     put("0", "b", "");
     ck_assert(remoting_bool_or(rig_answer(1), "hasMsg", false));
@@ -431,7 +431,7 @@ END_TEST
 START_TEST(the_broker_may_end_at_any_moment)
 {
     ask_pop(1, "1", WAITS, "queueId", "1");
-    rig_settle_until(hold_count(rig.f.hold) == 1);
+    rig_settle_until(hold_count(rig.m.hold) == 1);
     put("0", "a", "");
     ask_pop(2, "1", "queueId", "0");
     rig_until(rig.pending_count == 1);

@@ -29,7 +29,7 @@ static void put_many(int32_t queue_id, uint32_t count, const char *properties, u
 
 static struct place place_in(uint32_t queue_id)
 {
-    return lag_of(&rig.f, STR("g"), state_topic(rig.f.state, STR("T")), queue_id).place;
+    return lag_of(rig.m.group_progress, STR("g"), state_topic(rig.f.state, STR("T")), queue_id).place;
 }
 
 START_TEST(a_busy_key_hides_neither_other_keys_nor_a_lost_response)

@@ -17,7 +17,7 @@ static void exhaust_all_reads(void)
 
 static void expect_waiting(int32_t opaque)
 {
-    rig_settle_until(hold_count(rig.f.hold) == 1 || rig_answered(opaque));
+    rig_settle_until(hold_count(rig.m.hold) == 1 || rig_answered(opaque));
     rig_expect_sleep();
     ck_assert(!rig_answered(opaque));
 }

@@ -1,5 +1,5 @@
 /* test_start.c - groups that have not popped yet: where they begin, and their request mode. */
-#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
 
 /* With _i = 1 the queue's first message is far from the log's end, and so not young. */
 START_TEST(the_first_row_is_loaded_to_decide)

@@ -154,13 +154,13 @@ START_TEST(a_waiting_pop_is_refused_within_a_second_of_a_ban)
                       "topic", "T"));
     pass_ms(POP_RECHECK_MS);
     struct str remark = rig_answer(HELD)->remark;
-    ck_assert(memmem(remark.p, remark.len, causes[_i], strlen(causes[_i])) && hold_count(rig.f.hold) == 0);
+    ck_assert(memmem(remark.p, remark.len, causes[_i], strlen(causes[_i])) && hold_count(rig.m.hold) == 0);
 }
 END_TEST
 
 START_TEST(the_number_and_memory_of_pops_are_limited)
 {
-    struct pops *pops = rig.f.pops;
+    struct pops *pops = rig.m.pops;
     start_pop(HELD, "1", WAITS);
     uint32_t others = _i ? 0 : POPS_MAX - 2;
     uint64_t other_bytes = _i ? HOLD_MAX_BYTES - 2 * pops->bytes : 0;
@@ -191,11 +191,11 @@ START_TEST(a_group_that_has_left_is_forgotten)
     skip_ms(MINUTE_MS - 1);
     pops("", "1", "consumerGroup", "h");
     pass_ms(3 * SECOND_MS);
-    ck_assert(!dispatcher_find(rig.f.pops, STR("g"), topic_named("T")->uid) &&
-              dispatcher_find(rig.f.pops, STR("h"), topic_named("T")->uid));
+    ck_assert(!dispatcher_find(rig.m.pops, STR("g"), topic_named("T")->uid) &&
+              dispatcher_find(rig.m.pops, STR("h"), topic_named("T")->uid));
     skip_ms(MINUTE_MS);
     pass_ms(2 * SECOND_MS);
-    ck_assert(!rig.f.pops->topics && rig.f.pops->filter_bytes == 0);
+    ck_assert(!rig.m.pops->topics && rig.m.pops->filter_bytes == 0);
 }
 END_TEST
 
@@ -216,16 +216,16 @@ START_TEST(a_delivery_is_counted_and_recorded)
     bytes += rig_answer(HELD)->body.len;
     ck_assert(counted(pulls) == 3 && counted(pull_messages) == 5 && counted(pull_bytes) == bytes);
     uint32_t uid = topic_named("T")->uid;
-    ck_assert_uint_eq(flows_total(rig.f.flows, uid, STR("g"))->bytes, bytes);
+    ck_assert_uint_eq(flows_total(rig.m.flows, uid, STR("g"))->bytes, bytes);
     static const uint32_t deliveries[][3] = {{0, 0, 2}, {0, 1, 1}, {0, 2, 1},
                                              {0, 3, 0}, {1, 0, 1}, {1, 1, 0}};
     for (int i = 0; i < COUNT(deliveries); i++) {
         struct recent_pull seen[3];
-        ck_assert_uint_eq(recent_pulls(rig.f.recent, uid, deliveries[i][0], deliveries[i][1], seen, 3),
+        ck_assert_uint_eq(recent_pulls(rig.m.recent, uid, deliveries[i][0], deliveries[i][1], seen, 3),
                           deliveries[i][2]);
         ck_assert(deliveries[i][2] == 0 || (seen[0].given && !strcmp(seen[0].client, "c")));
     }
-    ck_assert_uint_eq(pulls_last(rig.f.pulls, (struct group_queue){STR("g"), uid, 0}).offset, 3);
+    ck_assert_uint_eq(pulls_last(rig.m.pulls, (struct group_queue){STR("g"), uid, 0}).offset, 3);
 }
 END_TEST
 

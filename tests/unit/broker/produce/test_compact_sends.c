@@ -1,8 +1,8 @@
 /* test_compact_sends.c - from LEVEL_COMPACT on small messages take less of the log, and no client can tell. */
 #include "broker/state/migration/migration.h"
 #include "common/protocol/lite.h"
-#include "tests/unit/broker/front/backlog_rig.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define ID "UNIQ_KEY\1A1\2"
 

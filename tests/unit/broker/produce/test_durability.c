@@ -1,7 +1,7 @@
 /* test_durability.c - which class a send gets, and that an offset told before the commit comes true. */
 #include "broker/context/counters.h"
 #include "broker/service/level.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define AS(name) PROP_DURABILITY "\1" name "\2"
 

@@ -7,7 +7,7 @@
 #include "common/protocol/grpc_fields.h"
 #include "common/protocol/lite.h"
 #include "common/protocol/send_header.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define PROPERTY(name, value) name "\1" value "\2"
 #define DELAYED               PROPERTY(PROP_DELAY, "1")

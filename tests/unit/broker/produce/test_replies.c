@@ -1,8 +1,8 @@
 /* Request-reply: a reply is stored, pushed to its requester here or at another replica, and then confirmed. */
+#include "broker/process/peer_requests.h"
 #include "broker/produce/reply_address.h"
-#include "broker/remoting/peer_requests.h"
 #include "common/protocol/send_header.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 enum { RESPONDER = 1, REQUESTER }; /* These are connections. */
 
@@ -25,7 +25,7 @@ static void confirm_with(int32_t code)
 {
     struct buf *frame = response_frame(decoded(connections[REQUESTER].last)->opaque, code, STR(""));
     struct request response = {.frame = buf_str(frame), .handle = {rig.client_ops, NULL, REQUESTER}};
-    ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &response), 0);
+    ck_assert_int_eq(dispatch_request(rig.m.dispatch, &response), 0);
     buf_unref(frame);
 }
 
@@ -125,7 +125,7 @@ START_TEST(a_follower_pushes_for_the_leader)
     remoting_put_str(&out, "properties", STR(TO_ASKER));
     remoting_put_str(&out, "topic", STR("T"));
     ck_assert_int_eq(remoting_encode(&out, "reply", 5, &frame), 0);
-    peer_request_serve(&rig.f, OTHER, 1, &(struct dl_relay){.frame = buf_str(frame)});
+    peer_request_serve(&rig.m, OTHER, 1, &(struct dl_relay){.frame = buf_str(frame)});
     buf_unref(frame);
     if (codes[_i] != RC_QUERY_NOT_FOUND) {
         const struct remoting_cmd *push = decoded(connections[REQUESTER].last);

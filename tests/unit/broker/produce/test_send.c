@@ -3,7 +3,7 @@
  */
 #include "broker/context/counters.h"
 #include "broker/service/level.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static char text[40000];
 

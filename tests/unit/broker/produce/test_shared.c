@@ -1,7 +1,7 @@
 /* test_shared.c - the sends of one turn share a log entry, and no sender can tell. */
 #include "broker/context/counters.h"
-#include "tests/unit/broker/front/backlog_rig.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define FIRST 10 /* The opaque of a test's first send. */
 

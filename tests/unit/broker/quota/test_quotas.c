@@ -1,7 +1,7 @@
 /* test_quotas.c - token buckets, and what the front charges to a topic's quota. No test depends on how fast it runs. */
 #include "broker/quota/bucket.h"
 #include "broker/quota/throttle.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 /* Offers requests at one instant until one is refused, and returns the tokens that were taken. */
 static uint64_t drain(struct bucket *bucket, uint64_t rate, uint64_t now_ms, uint32_t cost)
@@ -72,7 +72,7 @@ static void expect_send(const char *topic, const char *queue, int32_t code)
 
 static void expect_totals(uint64_t messages, uint64_t refused)
 {
-    struct throttle_totals totals = throttle_totals(rig.f.throttle, state_quota(rig.f.state, STR("Topic:T")));
+    struct throttle_totals totals = throttle_totals(rig.m.throttle, state_quota(rig.f.state, STR("Topic:T")));
     ck_assert_uint_eq(totals.messages, messages);
     ck_assert_uint_eq(totals.bytes, messages * 3604);
     ck_assert_uint_eq(totals.refused_sends, refused);

@@ -1,8 +1,9 @@
 /* test_user_quotas.c - several users, quotas and connections at once. The users come from the files of ACL 1.0. */
 #include "broker/access/judge.h"
+#include "broker/remoting/handlers.h"
 #include "broker/service/admission.h"
 #include "common/auth/signature.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define SECRET      "a long secret"
 #define CONNECTIONS 4 /* The operator uses the last one. */
@@ -48,9 +49,9 @@ static void begin(void)
     rig_role(true, SELF);
     rig_settle();
     rig.settings.authentication = true;
-    rig.f.more_accounts = &files;
-    rig.f.admission = admission_new(&rig.f);
-    admission_guard(&rig.f, &rig.f.dispatch);
+    rig.m.more_accounts = rig.m.admin_handlers->more_accounts = &files;
+    rig.f.admission = admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
+    admission_guard(&rig.f, rig.m.audit, rig.m.dispatch);
     for (uint64_t id = 1; id <= CONNECTIONS; id++) {
         struct request req = request_on(id);
         closed[id] = false;
@@ -72,7 +73,7 @@ static int32_t call(uint64_t id, const char *user, int32_t code, const char *con
     struct request req = request_on(id);
     req.frame = buf_str(frame);
     rig_again(1);
-    ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
+    ck_assert_int_eq(dispatch_request(rig.m.dispatch, &req), 0);
     buf_unref(frame);
     rig_settle_until(rig_answered(1));
     return rig_answer(1)->code;

@@ -5,7 +5,7 @@
 #include "broker/registration/introducer.h"
 #include "broker/state/readers/peer_groups.h"
 #include "common/rpc/caller.h"
-#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
 
 static const struct answer {
     int failed;
@@ -157,7 +157,7 @@ START_TEST(only_an_absent_broker_group_is_a_reason_to_ask_again)
     rig_settle();
     rig_expect(1, RC_SUCCESS);
     rig_expect(2, RC_SUCCESS);
-    struct introducer *in = introducer_new(&rig.f, NULL, NULL);
+    struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
     for (uint32_t round = 1; round <= 3; round++) {
         rig_until(looks_at_last == round);
         ck_assert_uint_eq(looks_at_first, about_first->comes_again ? round : 1);
@@ -190,13 +190,13 @@ static struct introducer *add_topic(enum peer state)
     peer = state;
     force_queues(1);
     rig_store_at("T", 0, clock_wall_ms());
-    struct introducer *in = introducer_new(&rig.f, NULL, NULL);
+    struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
     pass_seconds(in, 10);
     introducer_free(in);
     expect_durable();
     skipped_ms += YOUNG_MS;
     rig.log_elsewhere = UINT64_C(1) << 50;
-    in = introducer_new(&rig.f, NULL, NULL);
+    in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
     pass_seconds(in, 10);
     return in;
 }
@@ -229,7 +229,7 @@ START_TEST(a_peer_that_has_answered_is_not_awaited_again)
     raise_level();
     introducer_free(add_topic((enum peer)_i));
     peer = UNREACHABLE;
-    struct introducer *in = introducer_new(&rig.f, NULL, NULL);
+    struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
     pass_seconds(in, 10);
     expect_first_message("new", false);
     introducer_free(in);

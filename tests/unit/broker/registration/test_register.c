@@ -21,6 +21,7 @@
 static struct rig rig;
 static struct memory_checkpoint *memory;
 static struct front f;
+static struct replica_drain *drain;
 static struct dl_members members;
 static struct settings settings;
 static struct conf conf;
@@ -203,7 +204,7 @@ static void begin(void)
                        .members = &members};
     snprintf(f.address, sizeof f.address, "127.0.0.1:10911");
     pieces_init(f.pieces, f.loop);
-    f.replica_drain = replica_drain_new(&f);
+    drain = replica_drain_new(&f, NULL);
     f.gate = gate_new(&(struct gate_opts){.loop = f.loop, .settings = &settings, .self = 1});
     gate_on_changed(f.gate, &(struct gate_role){.serving = true, .leader = 1, .term = 1});
     registrations = departures = checks = 0;
@@ -215,7 +216,7 @@ static void start(void)
     char address[32];
     struct err err;
     snprintf(address, sizeof address, "127.0.0.1:%u", listener_port(listener));
-    ck_assert_int_eq(registrar_new(&f, address, &registrar, &err), 0);
+    ck_assert_int_eq(registrar_new(&f, drain, address, &registrar, &err), 0);
     first_turns = until_registered(1);
 }
 
@@ -227,7 +228,7 @@ static void end(void)
     listener_close(listener);
     loop_turn(f.loop, 0);
     gate_free(f.gate);
-    replica_drain_free(f.replica_drain);
+    replica_drain_free(drain);
     pieces_release(f.pieces);
     loop_free(f.loop);
     conf_release(&conf);

@@ -4,7 +4,7 @@
  */
 #include "broker/service/create.h"
 #include "common/json/json.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define QUEUE "1"
 

@@ -3,7 +3,7 @@
  * With a wrong effect a dry run makes its change. With a wrong routing a write is repeated after it was stored.
  */
 #include "broker/remoting/handlers.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define ROWS_END     (handler_rows + handler_row_count)
 #define IS_IN(codes) is_in(row->code, codes, sizeof(codes) / sizeof((codes)[0]))

@@ -1,6 +1,6 @@
 /* test_ipv6_clients.c - IPv6 clients are told apart, and are listed also between replicas of different releases. */
 #include "broker/remoting/handlers.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 /* Rows of PRODUCER_MEMBERS: group, client id, address, port 4321, language and version. */
 #define ROW_END    "\x10\xe1\0\0\0\0\0\0\0\7"
@@ -41,7 +41,8 @@ START_TEST(a_leader_gets_the_rows_that_it_asked_for)
     ck_assert(clients_join(rig.f.clients, CLIENT_PRODUCER, STR("p"), &producer));
     clients_settle(rig.f.clients);
     struct remoting_cmd cmd = {.field_count = _i ? 1 : 0, .fields = {{STR("ipv6"), STR("true")}}};
-    handle_producer_members(&(struct request){.cmd = &cmd, .reply = rig_client(), .user = &rig.f});
+    handle_producer_members(&(struct request){
+        .cmd = &cmd, .reply = rig_client(), .context = &rig.f, .user = rig.m.client_handlers});
     ck_assert(str_eq(rig_answer(0)->body, _i ? STR(IPV6_ROW) : STR(OLD_ROW)));
     ck_assert_int_eq(remoting_bool_or(rig_answer(0), "ipv6", false), _i);
 }

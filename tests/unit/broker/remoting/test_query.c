@@ -2,7 +2,7 @@
 #include "broker/produce/entry.h"
 #include "broker/service/level.h"
 #include "broker/state/index/keys.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define QUERY(key, max, begin, end) \
     "topic", "T", "key", key, "maxNum", max, "beginTimestamp", begin, "endTimestamp", end

@@ -5,7 +5,7 @@
 #include "broker/service/level.h"
 #include "common/audit/audit_codes.h"
 #include "common/json/json.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define FIELDS_MAX 24
 

@@ -1,5 +1,5 @@
 /* A message by its position (33): the ids that senders get open their messages, other positions open nothing. */
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define BATCH 3
 

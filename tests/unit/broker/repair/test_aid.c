@@ -1,6 +1,6 @@
 /* test_aid.c - when the leader lets a damaged replica go. */
 #include "broker/repair/aid.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define DAMAGED 9
 
@@ -24,7 +24,7 @@ static void begin(void)
 
 START_TEST(no_log_goes_while_it_holds_the_second_copy_of_an_entry)
 {
-    struct aid aid = {.front = &rig.f};
+    struct aid aid = {.front = &rig.f, .damage = &rig.damage};
     struct dl_fetch fetch = {.what = DL_FETCH_MAY_DROP_LOG, .from = DAMAGED};
     rig.match = state_applied(rig.f.state) - 1;
     aid_on_fetch(&aid, 1, &fetch);
@@ -37,7 +37,7 @@ END_TEST
 
 static void expect_both_answers(int expected)
 {
-    struct aid aid = {.front = &rig.f};
+    struct aid aid = {.front = &rig.f, .damage = &rig.damage};
     aid_on_fetch(&aid, 1, &(struct dl_fetch){.what = DL_FETCH_MAY_STOP, .from = DAMAGED});
     ck_assert_int_eq(answer, expected);
     aid_on_fetch(&aid, 2, &(struct dl_fetch){.what = DL_FETCH_MAY_DROP_LOG, .from = DAMAGED});

@@ -114,13 +114,9 @@ START_TEST(no_bad_copy_is_written_and_all_are_asked_again)
     struct dl_members members = {.count = 5, .id = {1, 2, 3, 4, 5}};
     struct dl_transport transport = {.fetch = fetch};
     struct damage damage = {0};
-    struct front f = {.loop = loop_new(),
-                      .state = rig.state,
-                      .transport = &transport,
-                      .members = &members,
-                      .damage = &damage,
-                      .self = 1};
-    struct mender *m = mender_new(&f);
+    struct front f = {
+        .loop = loop_new(), .state = rig.state, .transport = &transport, .members = &members, .self = 1};
+    struct mender *m = mender_new(&f, &damage);
     memcpy(garbled, blocks[0], sizeof garbled);
     garbled[100] ^= 1;
     ck_assert_int_eq(rig.checkpoint.scrub_block(rig.checkpoint.impl, 0, true, rotten), 0);

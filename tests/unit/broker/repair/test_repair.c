@@ -67,21 +67,19 @@ START_TEST(an_entry_that_cannot_be_applied)
                       .loop = loop_new(),
                       .transport = &transport,
                       .members = &members,
-                      .damage = &damage,
                       .self = SELF};
-    struct repair r;
     struct err err;
     ck_assert_int_eq(state_open(&(struct state_opts){.checkpoint = &checkpoint}, &f.state, &err), 0);
-    repair_open(&r, &(struct repair_parts){.front = &f, .restart = restart});
+    struct repair *r = repair_new(&(struct repair_parts){.front = &f, .damage = &damage, .restart = restart});
     damage_found(&damage, DAMAGE_SEGMENT, "entry 76");
     for (int i = 0; i < 4; i++, node.applied += (dl_index_t)_i)
-        look_much_later(&r);
+        look_much_later(r);
     ck_assert_uint_eq(node.core.leader, _i == 0 ? OTHER : SELF);
     ck_assert_int_eq(restarted, _i == 0);
     ck_assert_int_eq(repair_check_log(&damage, &err), _i == 0 ? ERR_IO : 0);
     ck_assert_int_eq(repair_check_log(&damage, &err), 0); /* the start after the rescue */
-    repair_stop(&r);
-    repair_release(&r);
+    repair_stop(r);
+    repair_free(r);
     state_close(f.state);
     loop_free(f.loop);
     memory_checkpoint_free(medium);

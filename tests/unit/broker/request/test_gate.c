@@ -2,7 +2,7 @@
  * Where requests are handled: here, relayed, parked, given up; and what proposals come to.
  */
 #include "common/protocol/send_header.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 START_TEST(serves_and_answers_after_commit)
 {
@@ -175,7 +175,7 @@ START_TEST(only_who_waits_takes_room)
         rig_ask(i, PULL_MESSAGE, PULL_FIELDS("T", "0", "1", "6", "*"));
         rig_ask(50 + i, SEND_MESSAGE, SEND_FIELDS("T", "1", ""));
     }
-    ck_assert_uint_eq(hold_count(rig.f.hold), 50);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 50);
     ck_assert_uint_eq(rig.pending_count, 50);
     int refused = 0;
     for (int i = 100; i < 150; i++) {
@@ -677,7 +677,7 @@ START_TEST(a_full_log_changes_no_order)
     ck_assert(!rig_answered(2) && !rig_answered(3));
     rig_expect_sleep(); /* nobody asks again and again */
     rig.room_bytes = 0;
-    front_on_applied(&rig.f);
+    modules_on_applied(&rig.m);
     ck_assert_uint_eq(rig.pending_count, 0);
     loop_turn(rig.f.loop, 0);
     ck_assert_uint_eq(rig.pending_count, 2);
@@ -877,7 +877,7 @@ START_TEST(who_still_waits_is_told_at_the_end)
     ck_assert_uint_eq(rig.pending_count, 1);
     rig_role(false, DL_NOBODY);
     rig_ask(3, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     rig_expect(3, RC_SERVICE_NOT_AVAILABLE);
     rig_lose(ERR_NOT_LEADER);
     rig_expect(2, RC_SERVICE_NOT_AVAILABLE);
@@ -890,7 +890,7 @@ START_TEST(nothing_asks_for_the_node_after_the_stop)
     rig.settings.park_send_ms = 1;
     rig_role(false, DL_NOBODY);
     rig_ask(1, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     rig.gone = true;
     for (uint64_t end_ms = loop_now_ms(rig.f.loop) + 1100; loop_now_ms(rig.f.loop) < end_ms;)
         loop_turn(rig.f.loop, 10);

@@ -1,7 +1,7 @@
 /* What the members of group g are told about topic T: their shares (38), and what is finished above an offset (14). */
 #include "broker/consume/finished.h"
 #include "broker/service/level.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define STICKY  ",\"stickyTopics\":[\"T\"]"
 #define NOTHING "{\"a\":{\"queues\":3},\"b\":{\"queues\":1}}"
@@ -159,7 +159,7 @@ START_TEST(a_note_holds_until_something_happens_to_the_offset)
     } else if (_i == 4) {
         rig_ask(++last, DELETE_SUBSCRIPTIONGROUP, "groupName", "g", "cleanOffset", "true");
         ends_well();
-        ck_assert(finished_get(rig.f.finished, &(struct offset_name){STR("g"), STR("T"), 0}, 0).len == 0);
+        ck_assert(finished_get(rig.m.finished, &(struct offset_name){STR("g"), STR("T"), 0}, 0).len == 0);
     } else {
         rig_role(true, SELF); /* another one may have led in between */
     }

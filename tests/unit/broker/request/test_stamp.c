@@ -5,7 +5,7 @@
 
 #include "broker/state/internal.h"
 #include "common/base/clock.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define HOUR 3600000u
 

@@ -1,7 +1,7 @@
 /* test_agreement.c - the leader deletes from its log only what the other replica's settings would delete too. */
 #include "broker/retention/agreement.h"
 #include "broker/retention/retention.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define DISK_BYTES 1000000u
 
@@ -50,7 +50,7 @@ static struct buf *make_answer(void)
     struct buf *frame = NULL;
     struct front other = rig.f;
     other.self = OTHER;
-    agreement_answer(&(struct request){.user = &other, .reply = {.send = keep_frame, .arg = &frame}});
+    agreement_answer(&(struct request){.context = &other, .reply = {.send = keep_frame, .arg = &frame}});
     ck_assert_ptr_nonnull(frame);
     return frame;
 }
@@ -105,7 +105,7 @@ END_TEST
 START_TEST(a_request_to_clean_waits_for_the_answer_and_counts_once)
 {
     set("fileReservedTime", "1");
-    retention_now(rig.f.retention);
+    retention_now(rig.m.retention);
     ck_assert(!has_deleted());
     deliver(make_answer());
     ck_assert(has_deleted());
@@ -118,7 +118,7 @@ END_TEST
 
 static bool is_reached(void)
 {
-    return agreement_is_reached(retention_agreement(rig.f.retention));
+    return agreement_is_reached(retention_agreement(rig.m.retention));
 }
 
 START_TEST(an_answer_outlasts_silence_but_no_election)
@@ -148,7 +148,7 @@ START_TEST(the_archive_is_given_up_only_by_all_replicas_and_standbys)
     rig.members.standby[1] = false; /* The round under way has found it among the ordinary replicas. */
     rig.settings.archive.abandons = by_leader;
     deliver(answer);
-    ck_assert_int_eq(agreement_abandons_archive(retention_agreement(rig.f.retention)), by_leader && by_other);
+    ck_assert_int_eq(agreement_abandons_archive(retention_agreement(rig.m.retention)), by_leader && by_other);
     ck_assert_int_eq(is_reached(), !is_standby);
 }
 END_TEST

@@ -3,7 +3,7 @@
 #include "broker/retention/unread.h"
 #include "broker/state/light/light.h"
 #include "common/protocol/pop.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 /* `question` has the row's members besides the topic, and so has `expected`. */
 #define expect_cost(question, expected)                                                          \

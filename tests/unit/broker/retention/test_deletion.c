@@ -1,8 +1,10 @@
 /* test_deletion.c - by which clock and whose settings messages go, and what a deletion is said to cost. */
+#include "broker/consume/pull.h"
+#include "broker/remoting/handlers.h"
 #include "broker/retention/reader_tracker.h"
 #include "broker/retention/retention.h"
 #include "broker/state/readers/readers.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define DAY_MS (24 * HOUR_MS)
 #define YEAR_S (365 * 24 * 3600)
@@ -31,7 +33,7 @@ static struct archive_object store(const char *topic)
 
 static bool may_delete(const char *topic, struct archive_object o)
 {
-    struct expiry x = retention_expiry(rig.f.retention);
+    struct expiry x = retention_expiry(rig.m.retention);
     return expiry_may_delete(&x, topic_named(topic), &o);
 }
 
@@ -45,10 +47,10 @@ START_TEST(a_message_lasts_its_time_whatever_the_wall_clock_says)
     struct archive_object o = store("T");
     paused_clock.wall.tv_sec += (error_later - error_at_store) * YEAR_S;
     skip_wall_ms(30 * DAY_MS - 3 * SECOND_MS);
-    struct expiry x = retention_expiry(rig.f.retention);
+    struct expiry x = retention_expiry(rig.m.retention);
     ck_assert(!may_delete("T", o) && expiry_position(&x, 30 * DAY_MS) <= o.from);
     pass_ms(3 * SECOND_MS);
-    x = retention_expiry(rig.f.retention);
+    x = retention_expiry(rig.m.retention);
     ck_assert(may_delete("T", o) && expiry_position(&x, 30 * DAY_MS) >= o.to);
 }
 END_TEST
@@ -60,7 +62,7 @@ START_TEST(the_restore_window_is_measured_too)
     paused_clock.wall.tv_sec += YEAR_S;
     for (int hours = 1; hours <= 24; hours++) {
         skip_wall_ms(HOUR_MS);
-        struct expiry x = retention_expiry(rig.f.retention);
+        struct expiry x = retention_expiry(rig.m.retention);
         ck_assert_uint_eq(expiry_backup_index(&x), hours < 24 ? 0 : stored);
     }
 }
@@ -101,7 +103,7 @@ END_TEST
 
 static uint64_t archive_hours(void)
 {
-    return retention_expiry(rig.f.retention).archive_ms / HOUR_MS;
+    return retention_expiry(rig.m.retention).archive_ms / HOUR_MS;
 }
 
 START_TEST(an_archive_keeps_what_the_log_kept_unless_it_is_told_otherwise)
@@ -176,7 +178,7 @@ static void record_reader(void)
 {
     rig.drops_readers = true;
     succeeds(ask_with_body(UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, "{\"groupName\":\"g\"}", NULL));
-    reader_tracker_on_topic(&rig.f, STR("g"), topic_named("T"), STR(""));
+    reader_tracker_on_topic(rig.m.reader_tracker, STR("g"), topic_named("T"), STR(""));
     pass_ms(2 * SECOND_MS);
 }
 
@@ -198,9 +200,11 @@ START_TEST(a_reader_lasts_its_time_whatever_the_wall_clock_said)
         rig_settle();
     }
     paused_clock.wall.tv_sec += YEAR_S;
-    reader_tracker_free(rig.f.reader_tracker); /* A new leader has seen no step of the clock. */
-    rig.f.reader_tracker =
-        reader_tracker_new(&rig.f, retention_clock(rig.f.retention), retention_agreement(rig.f.retention));
+    reader_tracker_free(rig.m.reader_tracker); /* A new leader has seen no step of the clock. */
+    rig.m.reader_tracker =
+        reader_tracker_new(&rig.f, retention_clock(rig.m.retention), retention_agreement(rig.m.retention));
+    rig.m.pulling->reader_tracker = rig.m.client_handlers->reader_tracker = rig.m.reader_tracker;
+    rig.m.admin_handlers->reader_tracker = rig.m.reader_tracker;
     pass_minutes(14);
     ck_assert_uint_eq(state_reader_count(rig.f.state), 1);
     pass_minutes(5);

@@ -6,7 +6,7 @@
 #include "broker/retention/move.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define TIMER "TIMER_DELAY_SEC\0013600\002"
 #define HALF  "TRAN_MSG\1true\2"
@@ -67,7 +67,7 @@ START_TEST(everybody_finds_his_message)
     for (int round = 0; round < 2; round++) {
         dl_pos_t before = write_much();
         rig.cold = _i;
-        mover_start(rig.f.mover, before);
+        mover_start(rig.m.mover, before);
         if (_i)
             rig_read_done(0);
         rig.cold = false;
@@ -117,7 +117,7 @@ START_TEST(committed_while_it_is_moved)
     rig_ask(2, END_TRANSACTION, "producerGroup", "p", "commitLogOffset", position, "tranStateTableOffset",
             queue_offset, "commitOrRollback", "8");
     rig.cold = false;
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_settle();
     forget(before);
     rig_read_done(0);
@@ -135,7 +135,7 @@ START_TEST(delivered_from_its_new_place)
     snprintf(properties, sizeof properties, "TIMER_DELIVER_MS\1%llu\2", (unsigned long long)due_ms);
     park(1, properties);
     dl_pos_t before = write_much();
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_settle();
     forget(before);
     ck_assert_uint_eq(messages_in_t(), 0);
@@ -246,13 +246,13 @@ START_TEST(many_are_moved_a_part_at_a_time)
     dl_pos_t before = write_much();
     write_much();
     uint64_t later = park(1, TIMER);
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     uint32_t entries = 0;
     for (; state_needed_from(rig.f.state) + 65536 < before; entries++) {
         rig_until(rig.pending_count > 0);
         ck_assert_uint_eq(rig.pending_count, 1);
         ck_assert_uint_le(rig.pending[0].buf->len, (1u << 20) + 65536);
-        mover_start(rig.f.mover, before); /* it is at work */
+        mover_start(rig.m.mover, before); /* it is at work */
         rig_commit();
     }
     ck_assert_uint_ge(entries, 3);
@@ -261,7 +261,7 @@ START_TEST(many_are_moved_a_part_at_a_time)
     ck_assert_uint_eq(state_lies_at(rig.f.state, later), later);
     ck_assert_uint_eq(state_agenda_count(rig.f.state), MANY + 1);
     uint32_t proposed = rig.proposed;
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_settle();
     ck_assert_uint_eq(rig.proposed, proposed);
 }
@@ -277,7 +277,7 @@ START_TEST(one_cannot_be_read)
         rig.log[bad + MESSAGE_FIXED_BYTES] ^= 1; /* it is read, and is another one */
     else
         rig.unreadable = bad;
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     for (int turns = 0; turns < 100; turns++) {
         if (rig.read_done)
             rig_read_done(rig.read_fails ? ERR_IO : 0);
@@ -289,7 +289,7 @@ START_TEST(one_cannot_be_read)
     ck_assert_uint_eq(state_lies_at(rig.f.state, bad), bad);
     ck_assert_uint_le(state_needed_from(rig.f.state), bad);
     uint32_t proposed = rig.proposed;
-    mover_start(rig.f.mover, before); /* not again and again */
+    mover_start(rig.m.mover, before); /* not again and again */
     ck_assert_ptr_null(rig.read_done);
     ck_assert_uint_eq(rig.proposed, proposed);
 }
@@ -304,7 +304,7 @@ START_TEST(one_is_taken_back_meanwhile)
     ck_assert(str_copy(remoting_str(rig_answer(1), "recallHandle"), handle, sizeof handle));
     dl_pos_t before = write_much();
     rig.cold = true;
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_until(rig.read_done);
     rig_ask(2, RECALL_MESSAGE, "producerGroup", "p", "topic", "T", "recallHandle", handle);
     rig_settle();
@@ -312,7 +312,7 @@ START_TEST(one_is_taken_back_meanwhile)
     rig_read_done(ERR_NOT_FOUND);
     rig_settle();
     park(3, TIMER);
-    mover_start(rig.f.mover, write_much());
+    mover_start(rig.m.mover, write_much());
     rig_read_done(0);
 }
 END_TEST
@@ -323,21 +323,21 @@ START_TEST(it_does_not_lead_any_more)
     uint64_t timer = park(1, TIMER);
     dl_pos_t before = write_much();
     rig.cold = true;
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_until(rig.read_done);
     rig_role(false, DL_NOBODY);
     rig_read_done(0);
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     ck_assert_ptr_null(rig.read_done);
     ck_assert_uint_eq(rig.pending_count, 0);
     rig_role(true, SELF);
     rig_settle();
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_read_done(0);
     ck_assert_uint_eq(rig.pending_count, 1);
     rig_lose(ERR_LOST);
     ck_assert_uint_eq(state_lies_at(rig.f.state, timer), timer);
-    mover_start(rig.f.mover, before);
+    mover_start(rig.m.mover, before);
     rig_read_done(0);
     rig_settle();
     rig.cold = false;
@@ -358,14 +358,14 @@ START_TEST(no_more_is_copied_than_others_write)
     uint32_t waits = rig.log_len, copies = 0;
     for (int i = 0; i < 10; i++) {
         uint32_t before = rig.log_len;
-        mover_start(rig.f.mover, rig.log_len - 100000);
+        mover_start(rig.m.mover, rig.log_len - 100000);
         rig_settle();
         copies += rig.log_len > before;
     }
     ck_assert_uint_eq(copies, 1);
     memset(rig.log + rig.log_len, 0, waits);
     rig.log_len += waits; /* others do */
-    mover_start(rig.f.mover, rig.log_len - 100000);
+    mover_start(rig.m.mover, rig.log_len - 100000);
     uint32_t before = rig.log_len;
     rig_settle();
     ck_assert_uint_gt(rig.log_len, before);

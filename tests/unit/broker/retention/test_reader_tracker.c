@@ -90,7 +90,7 @@ START_TEST(a_first_pull_is_recorded_with_its_time)
 {
     pop_rig_begin();
     put("0", "a", "");
-    uint64_t before_ms = retention_expiry(rig.f.retention).clock_ms;
+    uint64_t before_ms = retention_expiry(rig.m.retention).clock_ms;
     rig_ask(1, PULL_MESSAGE, PULL_FIELDS("T", "0", "0", "4", "*"));
     rig_until(rig.pending_count > 0);
     rig_commit();
@@ -114,7 +114,7 @@ START_TEST(new_readers_share_the_entry_after_the_one_that_is_under_way)
     static const char *const names[] = {"%LMQ%a", "%LMQ%b", "%LMQ%c"};
     begin_without_periodic_entries();
     for (int i = 0; i < 3; i++) {
-        reader_tracker_on_light(&rig.f, STR("g"), 0, str_of(names[i]));
+        reader_tracker_on_light(rig.m.reader_tracker, STR("g"), 0, str_of(names[i]));
         for (int turn = 0; turn < 4; turn++)
             loop_turn(rig.f.loop, 0);
         ck_assert_uint_eq(rig.pending_count, 1);
@@ -130,7 +130,8 @@ START_TEST(admin_tools_and_groups_that_may_not_exist_are_not_recorded)
 {
     begin_without_periodic_entries();
     rig.settings.auto_create_group = _i == 0;
-    reader_tracker_on_light(&rig.f, _i == 0 ? STR("TOOLS_CONSUMER") : STR("absent"), 0, STR("%LMQ%a"));
+    reader_tracker_on_light(rig.m.reader_tracker, _i == 0 ? STR("TOOLS_CONSUMER") : STR("absent"), 0,
+                            STR("%LMQ%a"));
     rig_settle();
     ck_assert_uint_eq(rig.proposed, 0);
     rig_end();
@@ -141,9 +142,9 @@ START_TEST(a_deletion_does_not_overtake_a_new_reader)
 {
     pop_rig_begin();
     put("0", "a", "");
-    reader_tracker_on_light(&rig.f, STR("g"), 0, STR("%LMQ%other"));
+    reader_tracker_on_light(rig.m.reader_tracker, STR("g"), 0, STR("%LMQ%other"));
     rig_until(rig.pending_count == 1); /* The next reader waits for this entry. */
-    reader_tracker_on_topic(&rig.f, STR("g"), state_topic(rig.f.state, STR("T")), STR(""));
+    reader_tracker_on_topic(rig.m.reader_tracker, STR("g"), state_topic(rig.f.state, STR("T")), STR(""));
     rig_ask(1, DELETE_TOPIC_IN_BROKER, "topic", "T");
     rig_until(rig.pending_count > 1);
     rig_settle_until(rig_answered(1));

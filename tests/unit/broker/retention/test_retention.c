@@ -11,7 +11,7 @@
 #include "broker/retention/retention.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define HOUR_MS 3600000u
 #define ALWAYS  "0;1;2;3;4;5;6;7;8;9;10;11;12;13;14;15;16;17;18;19;20;21;22;23"
@@ -73,7 +73,7 @@ static void begin(void)
 /* The entry is proposed and applied: from where on the log is kept. */
 static dl_pos_t look(void)
 {
-    retention_now(rig.f.retention);
+    retention_now(rig.m.retention);
     rig_settle();
     return state_log_begin(rig.f.state);
 }
@@ -171,7 +171,7 @@ static const char *info(const char *key)
     struct json_doc *doc;
     struct err err;
     jw_object(&w);
-    retention_put_info(rig.f.retention, &w);
+    retention_put_info(rig.m.retention, &w);
     jw_end_object(&w);
     ck_assert_int_eq(json_parse((struct str){(const char *)body.b->data, body.b->len}, 100, &doc, &err), 0);
     ck_assert(json_get(json_root(doc), key));
@@ -239,7 +239,7 @@ END_TEST
 
 START_TEST(restored_messages_count_as_new)
 {
-    retention_protect_restored(rig.f.retention, rig.log_len, now_ms - 71 * HOUR_MS);
+    retention_protect_restored(rig.m.retention, rig.log_len, now_ms - 71 * HOUR_MS);
     ck_assert(begins_at(-1));
     overfill(places[1]);
     ck_assert_uint_eq(look_often(), 0);
@@ -285,7 +285,7 @@ static bool has_lost(const char *row)
 
 static const char *holders(void)
 {
-    const char *text = retention_holders(rig.f.retention, STR("T"), &stranger, 1);
+    const char *text = retention_holders(rig.m.retention, STR("T"), &stranger, 1);
     return text ? text : "nobody";
 }
 
@@ -367,7 +367,7 @@ START_TEST(series_are_bounded_and_nothing_is_left_uncounted)
     cut_before(places[2]);
     ck_assert_str_eq(info("unreadDeletedMessages"), "320");
     struct bld page = bld_of(FRONT_BODY_MAX);
-    retention_print_metrics(rig.f.retention, "b=\"x\"", &page);
+    retention_print_metrics(rig.m.retention, "b=\"x\"", &page);
     bld_bytes(&page, "", 1);
     const char *text = (const char *)page.b->data;
     int series = 0;
@@ -390,14 +390,14 @@ START_TEST(unread_messages_hold_the_log_until_they_are_read)
     ck_assert(has_lost("T,slow,1,"));
     ck_assert_str_eq(holders(), "group slow on topic T, group quick on topic T");
     ck_assert_str_eq(info("retentionBlocked"), "unread");
-    ck_assert(!retention_holders(rig.f.retention, STR("%RETRY%slow"), &stranger, 1));
+    ck_assert(!retention_holders(rig.m.retention, STR("%RETRY%slow"), &stranger, 1));
     commit("slow", "T", "0", "3");
     ck_assert_uint_eq(cut_before(places[3]), places[2]);
     ck_assert_str_eq(holders(), "group quick on topic T");
     commit("quick", "T", "0", "4");
     rig.settings.log_max_bytes = (int64_t)(rig.log_len - places[3]);
     /* It looks again by itself. */
-    rig_settle_until(!retention_holders(rig.f.retention, STR("T"), &stranger, 1));
+    rig_settle_until(!retention_holders(rig.m.retention, STR("T"), &stranger, 1));
     ck_assert_uint_eq(state_log_begin(rig.f.state), places[3]);
     ck_assert_str_eq(info("unreadDeletedMessages"), "1");
 }
@@ -425,9 +425,9 @@ START_TEST(retries_and_dead_letters_are_accepted_while_the_log_is_held)
     rig.settings.retain_unread = true;
     commit("g", "T", "0", "2");
     cut_before(places[3]);
-    ck_assert_ptr_nonnull(retention_holders(rig.f.retention, STR("Other"), &stranger, 1));
-    ck_assert_ptr_null(retention_holders(rig.f.retention, STR("%RETRY%g"), &stranger, 1));
-    ck_assert_ptr_null(retention_holders(rig.f.retention, STR("%DLQ%g"), &stranger, 1));
+    ck_assert_ptr_nonnull(retention_holders(rig.m.retention, STR("Other"), &stranger, 1));
+    ck_assert_ptr_null(retention_holders(rig.m.retention, STR("%RETRY%g"), &stranger, 1));
+    ck_assert_ptr_null(retention_holders(rig.m.retention, STR("%DLQ%g"), &stranger, 1));
 }
 END_TEST
 
@@ -486,7 +486,8 @@ START_TEST(released_messages_go_and_later_ones_hold_the_log)
     rig_ask_body(1, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, STR("{groupName:\"g\"}"), NULL);
     rig_settle();
     const char *member = _i == 0 ? "" : "c";
-    reader_tracker_on_topic(&rig.f, STR("g"), state_topic(rig.f.state, STR("T")), str_of(member));
+    reader_tracker_on_topic(rig.m.reader_tracker, STR("g"), state_topic(rig.f.state, STR("T")),
+                            str_of(member));
     rig_settle_until(state_reader_count(rig.f.state) > 0);
     cut_before(places[3]);
     ck_assert_str_eq(holders(), "group g on topic T");
@@ -519,7 +520,7 @@ static union addr address_of(uint32_t host, uint16_t port)
 static void hold_at(dl_pos_t position, uint64_t at_ms)
 {
     union addr consumer = address_of(1, 1);
-    reserve_open(&reserve, &rig.f, &(struct unread_holder){{"T", "g"}, position}, at_ms);
+    reserve_open(&reserve, &rig.f, rig.m.disk_space, &(struct unread_holder){{"T", "g"}, position}, at_ms);
     reserve_note_consumer(&reserve, STR("g"), &consumer);
 }
 

@@ -4,7 +4,7 @@
  */
 #include "broker/access/needs.h"
 #include "broker/routing/routing.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static bool is_beyond_rules(const struct dispatch_row *row)
 {
@@ -43,10 +43,10 @@ static const char *no_nameserver(void *arg)
 START_TEST(every_code_says_what_it_needs)
 {
     rig_open();
-    struct routing *r = routing_new(
-        &(struct routing_opts){.front = &rig.f, .worker = rig.worker, .nameserver = no_nameserver});
-    walk(&rig.f.dispatch);
-    walk(rig.f.dispatch.next);
+    struct routing *r = routing_new(&(struct routing_opts){
+        .front = &rig.f, .dispatch = rig.m.dispatch, .worker = rig.worker, .nameserver = no_nameserver});
+    walk(rig.m.dispatch);
+    walk(rig.m.dispatch->next);
     routing_stop(r);
     routing_free(r);
     rig_end();

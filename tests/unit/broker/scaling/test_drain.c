@@ -1,7 +1,7 @@
 /* Drains from T, which has 4 queues, into W. Message n has the body n and the key n % KEYS, and lies in queue n % 4. */
 #include "broker/scaling/drainer.h"
 #include "broker/state/tables/drains.h"
-#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
 
 #define KEYS     37u
 #define WIDTH    8u
@@ -44,7 +44,7 @@ static bool disk(void)
 }
 
 #define work_until(cond)    rig_settle_until(disk() && (cond))
-#define await_trouble(word) work_until(strcmp(drainer_trouble(rig.f.drainer, drain()), word) == 0)
+#define await_trouble(word) work_until(strcmp(drainer_trouble(rig.m.drainer, drain()), word) == 0)
 
 /* Before a check that it has done nothing, which a slow machine cannot make fail. */
 static void let_drainer_look(void)

@@ -7,7 +7,7 @@
 #include "common/base/rng.h"
 #include "proto/command.pb-c.h"
 #include "tests/lib/chance.h"
-#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
 
 #define KEYS     48u
 #define GRACE_MS 600000u
@@ -36,8 +36,8 @@ static void lock(void)
 /* Each step is proposed twice. */
 static void look(void)
 {
-    resizer_look(&rig.f);
-    resizer_look(&rig.f);
+    resizer_look(&rig.f, rig.m.leaders);
+    resizer_look(&rig.f, rig.m.leaders);
     rig_settle();
     expect_durable();
 }
@@ -266,10 +266,10 @@ START_TEST(a_queue_that_waits_is_not_stuck)
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
     commit("g", "T", 0, 0);
     struct group_queue q = {STR("g"), topic()->uid, 0};
-    uint64_t moved_ms = pulls_last(rig.f.pulls, q).moved_ms;
+    uint64_t moved_ms = pulls_last(rig.m.pulls, q).moved_ms;
     rig_until(loop_now_ms(rig.f.loop) > moved_ms);
     ck_assert_int_eq(pull("g", "T", 0, 0), RC_PULL_NOT_FOUND);
-    ck_assert_uint_gt(pulls_last(rig.f.pulls, q).moved_ms, moved_ms);
+    ck_assert_uint_gt(pulls_last(rig.m.pulls, q).moved_ms, moved_ms);
 }
 END_TEST
 
@@ -279,7 +279,7 @@ START_TEST(a_new_leader_grants_the_whole_grace)
     send_number(0, 0, "");
     lock();
     succeeds(resize(2, 2));
-    rig.f.leaders->offices[rig.f.leaders->count - 1].serving_ms += GRACE_MS;
+    rig.m.leaders->offices[rig.m.leaders->count - 1].serving_ms += GRACE_MS;
     let_grace_pass();
     ck_assert_uint_eq(send_number(1, 1, ""), 0);
     let_grace_pass();

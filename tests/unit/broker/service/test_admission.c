@@ -6,7 +6,7 @@
 #include "broker/service/thread_key.h"
 #include "common/auth/signature.h"
 #include "common/net/conn_internal.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define CLIENTS 2
 
@@ -73,8 +73,9 @@ static void begin_without_users(bool closed)
     rig_settle();
     if (closed) {
         rig.settings.authentication = true;
-        rig.f.admission = admission_new(&rig.f);
-        admission_guard(&rig.f, &rig.f.dispatch);
+        rig.f.admission =
+            admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
+        admission_guard(&rig.f, rig.m.audit, rig.m.dispatch);
     }
     for (uint64_t id = 1; id <= CLIENTS; id++) {
         union addr address = address_of(id);
@@ -104,7 +105,7 @@ static void deliver(uint64_t id, const struct remoting_out *out, struct str body
                           .reply = {.send = rig_capture}};
     if (id != 0)
         req.client = address_of(id);
-    ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
+    ck_assert_int_eq(dispatch_request(rig.m.dispatch, &req), 0);
     buf_unref(frame);
 }
 
@@ -281,7 +282,7 @@ START_TEST(only_the_client_that_was_asked_can_respond)
     struct remoting_out out;
     struct client_handle asked = handle_of(1);
     remoting_request(&out, REMOTING_JSON, GET_CONSUMER_RUNNING_INFO, 0, false);
-    push_call(rig.f.pushes, &asked, &out, STR(""), 600000, on_response, &outcome);
+    push_call(rig.m.pushes, &asked, &out, STR(""), 600000, on_response, &outcome);
     remoting_request(&out, REMOTING_JSON, RC_SUCCESS, test_clients[1].last_opaque, false);
     out.flag = REMOTING_FLAG_RESPONSE;
     deliver(2, &out, STR(""), false);
@@ -319,7 +320,7 @@ static int32_t ask_on_socket(bool has_thread, const char *secret, bool is_encode
                           .handle = handle_of(1),
                           .reply = {.send = rig_capture}};
     rig_again(1);
-    struct dispatch *d = &rig.f.dispatch;
+    struct dispatch *d = rig.m.dispatch;
     ck_assert_int_eq(is_encoded ? dispatch_request(d, &req) : dispatch_unencoded(d, &req, &out, STR("")), 0);
     buf_unref(frame);
     rig_settle_until(rig_answered(1));

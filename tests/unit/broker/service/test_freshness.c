@@ -1,6 +1,8 @@
 /* test_freshness.c - when a replica may be sure that its accounts have every change up to a moment. */
 #include "broker/service/freshness.h"
-#include "tests/unit/broker/front/rig.h"
+
+#define RIG_MODULES MODULE_freshness, MODULE_system_topics, MODULE_level
+#include "tests/unit/broker/process/rig.h"
 
 static uint32_t news;
 static uint64_t moment_us;
@@ -24,14 +26,14 @@ static void begin(void)
 {
     rig_begin();
     rig.other_up = true;
-    freshness_watch(rig.f.freshness, 3600000, on_news, NULL);
+    freshness_watch(rig.m.freshness, 3600000, on_news, NULL);
     news = 0;
     moment_us = moment();
 }
 
 static bool covers(uint64_t at_us)
 {
-    return freshness_covers(rig.f.freshness, at_us);
+    return freshness_covers(rig.m.freshness, at_us);
 }
 
 static void leader_answers(int32_t code, dl_index_t index)
@@ -51,7 +53,7 @@ START_TEST(a_leader_is_sure_and_answers_only_with_its_lease)
     for (int32_t lease = 0; lease < 2; lease++) {
         rig.lease = lease;
         ck_assert(covers(moment_us) == lease);
-        struct request req = {.reply = rig_client(), .user = &rig.f};
+        struct request req = {.reply = rig_client(), .context = &rig.f, .user = rig.m.freshness};
         req.reply.opaque = lease;
         freshness_answer(&req);
         rig_expect(lease, lease ? RC_SUCCESS : RC_SERVICE_NOT_AVAILABLE);

@@ -4,7 +4,7 @@
 #include "broker/service/level.h"
 
 #include "broker/state/internal.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static void begin(void)
 {

@@ -6,7 +6,7 @@
 #include "common/json/json.h"
 #include "tests/lib/long_cases.h"
 #include "tests/lib/turns.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define QUEUES 65536u
 #define TOPICS 1000
@@ -22,7 +22,7 @@ static void begin(void)
     rig_settle();
     rig_expect(1, RC_SUCCESS);
     for (uint32_t i = 0; i < QUEUES; i++)
-        ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), i, 0, NULL, NULL), 0);
+        ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("T"), i, 0, NULL, NULL), 0);
     for (int i = 0; i < TOPICS; i++) {
         rig_again(1);
         snprintf(name, sizeof name, "rmq_sys_TRACE_DATA_%d", i);
@@ -135,11 +135,11 @@ START_TEST(offsets_may_come_while_they_are_listed)
     rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "65536", "writeQueueNums", "65536");
     rig_settle();
     for (uint32_t i = 1; i < QUEUES; i++)
-        ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), i, 0, NULL, NULL), 0);
+        ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("T"), i, 0, NULL, NULL), 0);
     uint64_t offset;
     while (state_offset(rig.f.state, STR("g"), STR("T"), QUEUES - 1, &offset) != 0)
         rig_settle();
-    ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), 0, 0, NULL, NULL), 0);
+    ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("T"), 0, 0, NULL, NULL), 0);
     rig_until(rig.pending_count == 1);
     rig_ask(2, GET_ALL_CONSUMER_OFFSET, "x", "");
     ck_assert(!rig_answered(2));

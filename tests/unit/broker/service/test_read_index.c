@@ -1,7 +1,9 @@
 /* test_read_index.c - when a replica has all that its group had acknowledged at the start of a backup. */
 #include "broker/service/freshness.h"
 #include "broker/service/read_index.h"
-#include "tests/unit/broker/front/rig.h"
+
+#define RIG_MODULES MODULE_gate
+#include "tests/unit/broker/process/rig.h"
 
 static struct read_index wait_for;
 static struct err why;

@@ -3,7 +3,7 @@
  * stays all the while, and afterwards there is room.
  */
 #include "tests/lib/long_cases.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static struct client a_client(int i)
 {
@@ -88,7 +88,7 @@ START_TEST(commits_come_and_go)
     rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "1000", "writeQueueNums", "1000");
     rig_settle();
     for (uint32_t i = 0; i < 120000; i++) {
-        ck_assert_int_eq(gather_commit(rig.f.gather, STR("g"), STR("T"), i % 1000, 0, on_committed, NULL), 0);
+        ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("T"), i % 1000, 0, on_committed, NULL), 0);
         while (i % 1000 == 999 && told < i) {
             loop_turn(rig.f.loop, 0);
             rig_commit();
@@ -106,7 +106,7 @@ static void stay(struct held *w, enum hold_end why)
     (void)why;
     w->until_ms = loop_now_ms(rig.f.loop) + HOLD_LONGEST_MS;
     if (stays)
-        ck_assert_int_eq(hold_add(rig.f.hold, w, STR("U"), 0), 0);
+        ck_assert_int_eq(hold_add(rig.m.hold, w, STR("U"), 0), 0);
 }
 
 /* 200,000 pulls may be held at a time, in 128 MiB. */
@@ -128,10 +128,10 @@ START_TEST(held_pulls_come_and_go)
             rig_ask_body(4, PULL_MESSAGE, (struct str){body, sizeof body},
                          PULL_FIELDS("T", "0", offset, "6", "*"), NULL);
         }
-        ck_assert_uint_eq(hold_count(rig.f.hold), 1001);
+        ck_assert_uint_eq(hold_count(rig.m.hold), 1001);
         rig_ask(5, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
         rig_settle();
-        rig_until(hold_count(rig.f.hold) == 1); /* they are woken in pieces */
+        rig_until(hold_count(rig.m.hold) == 1); /* they are woken in pieces */
     }
     ck_assert_uint_eq(rig.answer_count[4], 100000);
     stays = false;

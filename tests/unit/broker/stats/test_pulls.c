@@ -1,6 +1,6 @@
 /* test_pulls.c - the leader knows who has pulled which queue, and how far. */
 #include "broker/stats/pulls.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static void begin(void)
 {
@@ -13,7 +13,7 @@ static void begin(void)
 
 static struct last_pull last(void)
 {
-    return pulls_last(rig.f.pulls,
+    return pulls_last(rig.m.pulls,
                       (struct group_queue){STR("g"), state_topic(rig.f.state, STR("T"))->uid, 0});
 }
 

@@ -9,7 +9,7 @@
 #include "broker/stats/rate.h"
 #include "common/protocol/changes.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static struct json_doc *doc; /* of the last answer */
 static char cursor[CHANGE_NAME_MAX + 1];
@@ -106,17 +106,17 @@ START_TEST(stuck_is_who_is_online_and_has_lag_and_does_not_move)
     ck_assert_int_eq(progress("stuckMillis"), -1);
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
     rig_until(progress("stuckMillis") > 20);
-    rig_until((stuck_look(rig.f.stuck), stuck_count(rig.f.stuck) == 1));
+    rig_until((stuck_look(rig.m.stuck), stuck_count(rig.m.stuck) == 1));
     struct group_queue q = {STR("g"), state_topic(rig.f.state, STR("T"))->uid, 0};
-    uint64_t before_ms = pulls_last(rig.f.pulls, q).moved_ms;
+    uint64_t before_ms = pulls_last(rig.m.pulls, q).moved_ms;
     commit("1"); /* clients repeat it every 5 s */
-    ck_assert_uint_eq(pulls_last(rig.f.pulls, q).moved_ms, before_ms);
+    ck_assert_uint_eq(pulls_last(rig.m.pulls, q).moved_ms, before_ms);
     uint64_t moved_ms = clock_wall_ms() - 2; /* two clocks, each rounded */
     commit("2");
     int64_t stuck_ms = progress("stuckMillis");
     ck_assert_int_le(stuck_ms, (int64_t)(clock_wall_ms() - moved_ms));
     commit("3");
-    rig_until((stuck_look(rig.f.stuck), stuck_count(rig.f.stuck) == 0));
+    rig_until((stuck_look(rig.m.stuck), stuck_count(rig.m.stuck) == 0));
 }
 END_TEST
 
@@ -140,7 +140,7 @@ START_TEST(stuck_queues_of_all_groups_and_topics_are_counted)
         ck_assert_int_eq(wait_for_answer(), RC_SUCCESS);
     }
     rig.settings.stuck_after_ms = 1;
-    rig_until((stuck_look(rig.f.stuck), stuck_count(rig.f.stuck) == 8));
+    rig_until((stuck_look(rig.m.stuck), stuck_count(rig.m.stuck) == 8));
 }
 END_TEST
 
@@ -222,11 +222,11 @@ END_TEST
 
 START_TEST(totals_of_days_and_the_earliest_message)
 {
-    front_rate_sample(&rig.f.rates->put, 1);
-    front_rate_new_day(&rig.f.rates->put);
-    rig.f.rates->hour = 48; /* any hour is behind midnight */
-    timer_start(&rig.f.second, 0);
-    rig_until(rig.f.rates->hour < 24);
+    front_rate_sample(&rig.m.rates->put, 1);
+    front_rate_new_day(&rig.m.rates->put);
+    rig.m.rates->hour = 48; /* any hour is behind midnight */
+    timer_start(rig.m.second, 0);
+    rig_until(rig.m.rates->hour < 24);
     ask(GET_BROKER_RUNTIME_INFO, "x", "");
     const struct json *t = json_get(body(), "table");
     ck_assert_int_eq(json_get_i64(t, "msgPutTotalYesterdayMorning", -1), 1);
@@ -381,10 +381,10 @@ END_TEST
 
 START_TEST(the_newest_leaders_are_known_with_their_ends)
 {
-    const struct office *o = rig.f.leaders->offices;
+    const struct office *o = rig.m.leaders->offices;
     rig_role(false, OTHER);
     rig_role(false, DL_NOBODY);
-    ck_assert_uint_eq(rig.f.leaders->count, 2);
+    ck_assert_uint_eq(rig.m.leaders->count, 2);
     ck_assert(o[0].serving_ms && !o[1].serving_ms);
     ck_assert_str_eq(o[0].why, "replaced");
     ck_assert_str_eq(o[1].why, "unreachable");

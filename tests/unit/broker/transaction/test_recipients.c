@@ -1,8 +1,10 @@
 /* Who gets a check-back. The client on connection N is a member of the producer group p, and has the port 4321 + N. */
-#include "broker/remoting/peer_requests.h"
+#include "broker/process/peer_requests.h"
+#include "broker/produce/send.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/recipients.h"
-#include "tests/unit/broker/front/clocked_rig.h"
+#include "broker/transaction/transactions.h"
+#include "tests/unit/broker/process/clocked_rig.h"
 
 #define FIRST_MS    (6 * SECOND_MS)
 #define INTERVAL_MS (30 * SECOND_MS)
@@ -77,8 +79,9 @@ static void elect_anew(void)
 {
     skip_ms(SECOND_MS);
     rig_role(false, DL_NOBODY);
-    recipients_free(rig.f.recipients);
-    rig.f.recipients = recipients_new(&rig.f);
+    recipients_free(rig.m.recipients);
+    rig.m.recipients = recipients_new(&rig.f, rig.m.elsewhere, rig.m.questions);
+    rig.m.transactions->recipients = rig.m.sending->recipients = rig.m.recipients;
     rig_role(true, SELF);
     rig_settle();
 }
@@ -237,7 +240,7 @@ START_TEST(a_clock_that_was_ahead_does_not_prolong_the_wait)
     struct message m = {.topic = STR("T"), .store_ms = clock_wall_ms() + HOUR_MS};
     if (_i)
         join(2, "sender");
-    recipients_on_send(rig.f.recipients, &(struct pending){.handle.id = 2, .client.v4.sin_family = AF_INET},
+    recipients_on_send(rig.m.recipients, &(struct pending){.handle.id = 2, .client.v4.sin_family = AF_INET},
                        STR("p"), &m);
     close_connection(2);
     struct recipient_query query = {.half = &(struct half){.group = "p"},
@@ -245,7 +248,7 @@ START_TEST(a_clock_that_was_ahead_does_not_prolong_the_wait)
                                     .now_ms = clock_wall_ms(),
                                     .term_began_ms = m.store_ms,
                                     .interval_ms = INTERVAL_MS};
-    ck_assert(recipients_choose(rig.f.recipients, &query).is_found);
+    ck_assert(recipients_choose(rig.m.recipients, &query).is_found);
 }
 END_TEST
 
@@ -310,7 +313,7 @@ static struct message half_from(struct endpoint e, const char *topic)
         .client = address_of(e), .relayed_here = true, .client_id = (char *)(uintptr_t)e.id};
     struct message m = {
         .topic = str_of(topic), .born = addr_v4(&send.client), .store_ms = clock_wall_ms() - HOUR_MS};
-    recipients_on_send(rig.f.recipients, &send, STR("p"), &m);
+    recipients_on_send(rig.m.recipients, &send, STR("p"), &m);
     return m;
 }
 
@@ -347,7 +350,7 @@ START_TEST(addresses_and_ids_tell_members_apart)
     for (uint32_t turn = 0; turn < 2; turn++) {
         struct recipient_query query = {
             .half = &(struct half){.group = "p", .checks = turn}, .message = &m, .now_ms = clock_wall_ms()};
-        ck_assert_uint_eq(recipients_choose(rig.f.recipients, &query).producer.handle.id, 1);
+        ck_assert_uint_eq(recipients_choose(rig.m.recipients, &query).producer.handle.id, 1);
     }
 }
 END_TEST
@@ -364,7 +367,7 @@ static void other_sends(int32_t code, const char *link, struct str body)
     if (link)
         remoting_put_str(&out, "producerConnection", str_of(link));
     ck_assert_int_eq(remoting_encode(&out, body.p, body.len, &frame), 0);
-    peer_request_serve(&rig.f, OTHER, 7, &(struct dl_relay){.frame = buf_str(frame)});
+    peer_request_serve(&rig.m, OTHER, 7, &(struct dl_relay){.frame = buf_str(frame)});
     buf_unref(frame);
 }
 
@@ -407,7 +410,7 @@ END_TEST
 static uint32_t reported_count(void)
 {
     struct producer_list list = {0};
-    elsewhere_add_producers(rig.f.elsewhere, STR("p"), &list);
+    elsewhere_add_producers(rig.m.elsewhere, STR("p"), &list);
     free(list.items);
     return list.count;
 }
@@ -432,7 +435,7 @@ START_TEST(a_report_leaves_those_of_other_replicas)
 {
     other_sends(PRODUCERS_HERE, NULL, STR("p\n 1 11 12 13\n 2 21 22 23\n"));
     struct remoting_cmd third = {.code = PRODUCERS_HERE, .body = STR("p\n 3 31 32 33\n")};
-    ck_assert(elsewhere_take(rig.f.elsewhere, OTHER + 1, &third, STR("")));
+    ck_assert(elsewhere_take(rig.m.elsewhere, OTHER + 1, &third, STR("")));
     ck_assert_uint_eq(reported_count(), 2); /* The third replica is not up. */
 }
 END_TEST

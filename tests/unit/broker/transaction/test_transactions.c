@@ -5,7 +5,7 @@
 #include "broker/clients/push.h"
 #include "broker/delay/deliver.h"
 #include "broker/message/parking.h"
-#include "broker/remoting/peer_requests.h"
+#include "broker/process/peer_requests.h"
 #include "broker/service/level.h"
 #include "broker/transaction/elsewhere.h"
 #include "broker/transaction/hasten.h"
@@ -13,7 +13,7 @@
 #include "broker/transaction/transactions.h"
 #include "common/base/log.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define COMMIT   "8"
 #define ROLLBACK "12"
@@ -297,7 +297,7 @@ START_TEST(a_check_that_has_timed_out_is_waited_for)
     rig_node.term = gate_role(rig.f.gate)->term;
     rig_node.last = state_applied(rig.f.state) + 1;
     rig_lose(ERR_TIMEOUT);
-    deliver_look(rig.f.deliver);
+    deliver_look(rig.m.deliver);
     ck_assert_uint_eq(rig.pending_count, 0);
     rig_store_at("T", 0, clock_wall_ms());
     rig_until(rig.pending_count > 0);
@@ -520,7 +520,7 @@ START_TEST(busy_is_not_absent)
 {
     connect_producer();
     for (uint32_t i = 0; i < QUESTIONS_MAX; i++)
-        ck_assert(questions_ask(rig.f.questions, rig.conn_id, i, loop_now_ms(rig.f.loop)));
+        ck_assert(questions_ask(rig.m.questions, rig.conn_id, i, loop_now_ms(rig.f.loop)));
     rig.settings.check_first_ms = 1;
     struct place p = send_half(1, "");
     uint64_t first_ms = state_half(rig.f.state, p.at)->due_ms;
@@ -592,7 +592,7 @@ static void replica_sends(dl_peer_t from, int32_t code, const char *group, struc
     ck_assert_int_eq(remoting_encode(&out, body.p, body.len, &frame), 0);
     const struct dl_relay r = {.frame = {(const char *)frame->data, frame->len}};
     uint32_t replies = rig.ticket_replies[7];
-    peer_request_serve(&rig.f, from, 7, &r);
+    peer_request_serve(&rig.m, from, 7, &r);
     ck_assert_uint_eq(rig.ticket_replies[7], replies + 1);
     ck_assert_int_eq(rig.ticket_err[7], 0);
     buf_unref(frame);
@@ -621,10 +621,10 @@ START_TEST(asked_through_another_replica)
     look(&foreign, false, 600000);
     other_sends(PRODUCERS_HERE, "", STR("x\np\n")); /* but it cannot be reached */
     rig_settle();
-    ck_assert_uint_eq(elsewhere_find(rig.f.elsewhere, STR("p")), 0);
+    ck_assert_uint_eq(elsewhere_find(rig.m.elsewhere, STR("p")), 0);
     rig.other_up = true;
     ck_assert_uint_eq(state_half(rig.f.state, p.at)->checks, 0);
-    hasten_start(rig.f.hasten);
+    hasten_start(rig.m.hasten);
     rig_settle_until(rig.relay_count > 0);
     read_relay(&cmd);
     ck_assert_int_eq(cmd.code, CHECK_TRANSACTION_STATE);
@@ -635,7 +635,7 @@ START_TEST(asked_through_another_replica)
     other_sends(PRODUCERS_HERE, "", STR("q\n")); /* one comes there: at once */
     rig_settle_until(rig.relay_count == 2);
     ck_assert_uint_eq(state_half(rig.f.state, foreign.at)->checks, 1);
-    rig_settle_until(!elsewhere_find(rig.f.elsewhere, STR("q"))); /* it is not named again */
+    rig_settle_until(!elsewhere_find(rig.m.elsewhere, STR("q"))); /* it is not named again */
     remoting_release(&cmd);
 }
 END_TEST
@@ -645,9 +645,9 @@ START_TEST(asked_where_it_is_now)
 {
     rig.other_up = true;
     replica_sends(OTHER + 1, PRODUCERS_HERE, "", STR("p\n"));
-    ck_assert_uint_eq(elsewhere_find(rig.f.elsewhere, STR("p")), 0);
+    ck_assert_uint_eq(elsewhere_find(rig.m.elsewhere, STR("p")), 0);
     other_sends(PRODUCERS_HERE, "", STR("p\n"));
-    ck_assert_uint_ne(elsewhere_find(rig.f.elsewhere, STR("p")), 0);
+    ck_assert_uint_ne(elsewhere_find(rig.m.elsewhere, STR("p")), 0);
 }
 END_TEST
 
@@ -806,6 +806,7 @@ START_TEST(the_next_question)
     static struct checks c;
     connect_producer();
     c.f = &rig.f;
+    c.transactions = rig.m.transactions;
     checks_follow_term(&c, 7, 0);
     checks_follow_term(&c, 7, 999999); /* still the same */
     ck_assert_uint_eq(next_after(&c, 0, true), 3600000);
@@ -813,7 +814,7 @@ START_TEST(the_next_question)
     checks_follow_term(&c, 8, 999999);
     ck_assert_uint_eq(next_after(&c, 0, true), 3600000);
     ck_assert_uint_eq(next_after(&c, 0, false), 5000);
-    ck_assert_int_eq(delay_levels_read("1s 2m", rig.f.check_pauses, NULL), 0);
+    ck_assert_int_eq(delay_levels_read("1s 2m", rig.m.check_pauses, NULL), 0);
     ck_assert_uint_eq(next_after(&c, 0, true), 1000);
     ck_assert_uint_eq(next_after(&c, 0, false), 1000);
     ck_assert_uint_eq(next_after(&c, 1, true), 120000);
@@ -849,11 +850,12 @@ START_TEST(a_slow_producer_is_spared)
     struct remoting_out out;
     connect_producer();
     c.f = &rig.f;
+    c.transactions = rig.m.transactions;
     rig.settings.conn_out_max_bytes = 1000;
     ck_assert_uint_eq(next_after(&c, 0, true), 3600000);
     remoting_request(&out, REMOTING_JSON, CHECK_TRANSACTION_STATE, 0, true);
     struct client_handle to = client_handle_of_conn(rig.f.loop, rig.conn_id);
-    push_oneway(rig.f.pushes, &to, &out, (struct str){body, sizeof body});
+    push_oneway(rig.m.pushes, &to, &out, (struct str){body, sizeof body});
     ck_assert_uint_le(put_off(&c), 250);
     rig_until(questions == 1);
     ck_assert_uint_eq(next_after(&c, 0, true), 3600000);

@@ -13,8 +13,8 @@
 #define GROUPS_MAX 140u
 
 static struct rng rng;
-static struct front front = {.rng = &rng};
-static struct gateway own_gateway = {.front = &front};
+static struct front front;
+static struct gateway own_gateway = {.front = &front, .rng = &rng};
 static const struct receipt names = {.group = {"g", 1}, .topic = {"T", 1}};
 /* A broker group's name and address are its index. The receive names group 0. */
 static struct rig {

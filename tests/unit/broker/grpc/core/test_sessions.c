@@ -368,8 +368,8 @@ static void require_users(void)
 {
     raise_level();
     rig.settings.authentication = true;
-    rig.f.admission = admission_new(&rig.f);
-    admission_guard(&rig.f, &rig.f.dispatch);
+    rig.f.admission = admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
+    admission_guard(&rig.f, rig.m.audit, rig.m.dispatch);
     front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"rocketmq-secret"}, false, rig_stored,
                               NULL);
     settle();
@@ -442,7 +442,7 @@ START_TEST(test_a_request_to_another_broker_group_ends_with_this_broker)
         take(&to_groups, POP_MESSAGE); /* The fixture closes the broker. */
         return;
     }
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     answer_route();
     pass_time(6000);
     expect_code(call, HA_NOT_AVAILABLE);

@@ -1,9 +1,10 @@
 /* What operators change by request: attributes of topics, settings, bans. Restarts:
  * tests/system/broker/66_requests.py. */
 #include "broker/config/live_settings.h"
+#include "broker/service/detachment.h"
 #include "broker/service/level.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define expect(answer, code, body, ...)                         \
     do {                                                        \
@@ -152,8 +153,8 @@ START_TEST(a_replica_keeps_its_own_value)
     rig.settings.reserved_hours = 5;
     expect(0, UPDATE_BROKER_CONFIG, "fileReservedTime=6", NULL);
     expect(0, UPDATE_BROKER_CONFIG, "fileReservedTime=7\ndeleteWhen=01;02", NULL);
-    live_settings_free(rig.f.live_settings); /* the process builds itself anew */
-    rig.f.live_settings = live_settings_new(&rig.conf, rig.f.state);
+    live_settings_free(rig.m.live_settings); /* the process builds itself anew */
+    rig.m.detachment->live_settings = rig.m.live_settings = live_settings_new(&rig.conf, rig.f.state);
     ck_assert_int_eq(rig.settings.reserved_hours, 7);
     expect(0, UPDATE_BROKER_CONFIG, "fileReservedTime=default", NULL);
     ck_assert_int_eq(rig.settings.reserved_hours, 5);

@@ -5,7 +5,7 @@
 #include "broker/message/parking.h"
 #include "broker/service/level.h"
 #include "tests/lib/hang_guard.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define SENT 600u /* more than the broker looks at in one piece */
 

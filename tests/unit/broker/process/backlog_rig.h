@@ -3,7 +3,7 @@
 #define TESTS_UNIT_FRONT_BACKLOG_RIG_H
 
 #include "broker/service/level.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define ASKED 1 /* the opaque of all requests */
 

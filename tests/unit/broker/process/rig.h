@@ -7,7 +7,7 @@
 #define TESTS_UNIT_FRONT_RIG_H
 
 #include "tests/lib/hang_guard.h"
-#include "tests/unit/broker/front/rig_client.h"
+#include "tests/unit/broker/process/rig_client.h"
 
 /* Turns of the loop, committing what is proposed, until nothing moves. */
 static inline void rig_settle(void)
@@ -61,21 +61,31 @@ static inline void rig_expect_sleep(void)
     ck_assert_msg(slept_ms >= 4, "the loop has always something to do");
 }
 
-static inline void rig_when_registered(void *arg, void (*done)(void *ctx), void *ctx)
+/* The rig plays the registrar. */
+static inline void rig_raise(const struct front *f, struct front_event *e)
 {
-    (void)arg;
-    if (rig.nameservers_wait) {
-        rig.told = done;
-        rig.told_ctx = ctx;
-    } else {
-        done(ctx);
+    rig.registered += e->kind == EVENT_REGISTER;
+    if (e->kind == EVENT_AWAIT_REGISTRATION && rig.nameservers_wait) {
+        rig.told = e->wait.done;
+        rig.told_ctx = e->wait.ctx;
+        e->yes = true;
     }
+    rig.raise(f, e);
 }
 
-static inline void rig_register_now(void *arg)
+/* A test may define RIG_MODULES as the rows that it needs. Otherwise it gets all that work without a real store. */
+static inline void rig_start_modules(void)
 {
-    (void)arg;
-    rig.registered++;
+    struct err err;
+#ifdef RIG_MODULES
+    const enum module_id wanted[] = {RIG_MODULES};
+    for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
+        ck_assert_int_eq(modules_start(&rig.m, wanted[i], &err), 0);
+#else
+    ck_assert_int_eq(modules_start_before(&rig.m, MODULE_backup, &err), 0);
+#endif
+    rig.raise = rig.f.raise;
+    rig.f.raise = rig_raise;
 }
 
 /* A replica with an empty state that knows no leader. */
@@ -96,18 +106,17 @@ static inline void rig_open(void)
     rig.transport =
         (struct dl_transport){.relay = rig_relay, .relay_reply = rig_relay_reply, .is_up = rig_is_up};
     f->settings = &rig.settings;
-    f->conf = &rig.conf;
+    rig.settings.isolated = true;
+    rig.m.conf = &rig.conf;
     f->loop = loop_new();
     f->transport = &rig.transport;
     f->self = SELF;
-    f->register_now = rig_register_now;
-    f->when_registered = rig_when_registered;
     f->store_host = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(10911)};
     ck_assert_int_eq(state_open(&opts, &f->state, &err), 0);
-    f->seed = 1;
+    rig.m.seed = 1;
     f->members = &rig.members;
-    f->damage = &rig.damage;
-    front_init(f);
+    rig.m.damage = &rig.damage;
+    rig_start_modules();
 }
 
 /* A leader that serves, with its system topics. */
@@ -120,13 +129,13 @@ static inline void rig_begin(void)
 
 static inline void rig_end(void)
 {
-    front_stop(&rig.f);
+    modules_stop(&rig.m);
     rig.gone = true;
     rig_lose(ERR_CLOSED);
     while (rig.relay_count > 0)
         rig_relay_ends(ERR_CLOSED, NULL, 0);
     loop_turn(rig.f.loop, 0);
-    front_release(&rig.f);
+    modules_free(&rig.m);
     state_close(rig.f.state);
     while (worker_run_one(rig.worker))
         ;

@@ -26,7 +26,7 @@ int first_admin_new(const struct front *f, struct worker *worker, struct first_a
 int first_admin_check(const struct settings *s, struct err *err) MUSTCHECK;
 /* Before the worker goes: it gets no more jobs. NULL is allowed, also below. */
 void first_admin_stop(struct first_admin *a);
-/* After front_release, and after the worker's last report. */
+/* After the proposals are freed, and after the worker's last report. */
 void first_admin_free(struct first_admin *a);
 
 #endif

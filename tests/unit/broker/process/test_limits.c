@@ -110,12 +110,12 @@ START_TEST(long_polls)
     uint32_t taken = 0;
     for (; taken <= count; taken++) {
         polls[taken] = (struct held){.until_ms = loop_now_ms(rig.f.loop) + 1000, .bytes = _i == 0 ? 0 : MIB};
-        if (hold_add(rig.f.hold, &polls[taken], STR("T"), 0) != 0)
+        if (hold_add(rig.m.hold, &polls[taken], STR("T"), 0) != 0)
             break;
     }
     ck_assert_uint_eq(taken, count);
     while (taken > 0)
-        hold_remove(rig.f.hold, &polls[--taken]);
+        hold_remove(rig.m.hold, &polls[--taken]);
     free(polls);
 }
 END_TEST

@@ -8,15 +8,16 @@
 #include "broker/lite/lite.h"
 #include "broker/migration/handlers.h"
 #include "broker/request/gate.h"
+#include "broker/snapshot/backup_requests.h"
 #include "broker/static/static.h"
 #include "common/protocol/codes.h"
 
 #define READ  ROW_LEADER
 #define WRITE (ROW_LEADER | ROW_WRITE)
 
-#define BROKER(handler, routing) .fn = handler, .flags = routing
+#define BROKER(module, handler, routing) .fn = handler, .flags = routing
 #define ROUTING(handler)
-#define PEER(handler)
+#define PEER(module, handler)
 #define NO_BROKER
 
 const struct dispatch_row handler_rows[] = {

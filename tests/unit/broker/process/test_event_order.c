@@ -4,7 +4,7 @@
 #include "broker/service/freshness.h"
 #include "broker/service/level.h"
 #include "broker/state/internal.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static void send_on_new_connection(int32_t opaque)
 {
@@ -77,11 +77,11 @@ START_TEST(a_stale_table_denies_no_call_for_another_group)
     front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored, NULL);
     rig_settle();
     rig.settings.authentication = true;
-    rig.f.admission = admission_new(&rig.f);
+    rig.f.admission = admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
     rig_role(false, DL_NOBODY);
     expect_for_unknown_user(RC_SERVICE_NOT_AVAILABLE);
     rig_role(true, SELF);
-    ck_assert(freshness_covers(rig.f.freshness, 0));
+    ck_assert(freshness_covers(rig.m.freshness, 0));
     rig_role(false, OTHER);
     expect_for_unknown_user(RC_NO_PERMISSION);
 }

@@ -3,7 +3,7 @@
  * (RebalancePushImpl.computePullFromWhere), with a message stored before each of them. The group must get it.
  */
 #include "broker/service/create.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 #define SUSPENDED "6" /* suspend | subscription */
 #define NEW_GROUP "new"
@@ -235,7 +235,7 @@ START_TEST(who_has_a_place)
     rig_consumer(r->model, r->type, "*", 1);
     rig_ask(1, PULL_MESSAGE, PULL_FIELDS("T", "3", "3", r->sys_flag, "*"));
     rig_settle();
-    ck_assert_uint_eq(hold_count(rig.f.hold), 1);
+    ck_assert_uint_eq(hold_count(rig.m.hold), 1);
     ck_assert_int_eq(committed(), r->place);
 }
 END_TEST

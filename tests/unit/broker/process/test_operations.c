@@ -3,7 +3,7 @@
 #include "broker/consume/suggest.h"
 #include "broker/produce/send.h"
 #include "broker/service/level.h"
-#include "tests/unit/broker/front/rig.h"
+#include "tests/unit/broker/process/rig.h"
 
 static struct send_request to_send;
 static struct pull_order to_pull;
@@ -49,13 +49,13 @@ static void on_pulled(struct pending *p, const struct pull_result *r)
 static void send_handler(struct request *req)
 {
     req->cmd = NULL;
-    send_start(req, &to_send);
+    send_start(rig.m.sending, req, &to_send);
 }
 
 static void pull_handler(struct request *req)
 {
     req->cmd = NULL;
-    pull_start(req, &to_pull);
+    pull_start(rig.m.pulling, req, &to_pull);
 }
 
 /* Only the gate sees a command, which is empty. */
@@ -66,7 +66,7 @@ static void start(request_fn handler, uint32_t flags)
                           .frame = STR(""),
                           .identity.admitted = true,
                           .reply = {.send = on_frame, .refuse = on_refused},
-                          .user = &rig.f};
+                          .context = &rig.f};
     buf_unref(got.pulled.messages);
     got = (struct outcome){0};
     gate_run(rig.f.gate, &req, &(struct dispatch_row){.fn = handler, .flags = ROW_LEADER | flags});
@@ -237,7 +237,7 @@ START_TEST(a_long_poll_commits_and_waits)
     start(pull_handler, ROW_LONG);
     rig_settle();
     ck_assert_int_eq(got.count, 0);
-    ck_assert_int_eq(gather_offset(rig.f.gather, STR("g"), STR("T"), 1, &committed), 0);
+    ck_assert_int_eq(gather_offset(rig.m.gather, STR("g"), STR("T"), 1, &committed), 0);
     ck_assert_uint_eq(committed, 1);
     rig_ask(2, SEND_MESSAGE, SEND_FIELDS("T", "1", "TAGS\1A\2"));
     rig_settle();

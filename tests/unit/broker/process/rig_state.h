@@ -10,7 +10,7 @@
 #include "broker/clients/clients.h"
 #include "broker/consume/gather.h"
 #include "broker/consume/hold.h"
-#include "broker/front/front.h"
+#include "broker/process/modules.h"
 #include "broker/remoting/handlers.h"
 #include "broker/service/damage.h"
 #include "common/auth/signature.h"
@@ -43,7 +43,11 @@ struct relay {
 };
 
 struct rig {
-    struct front f;
+    union {
+        struct modules m;
+        struct front f; /* m.f */
+    };
+    void (*raise)(const struct front *f, struct front_event *e); /* the table's own */
     struct damage damage;
     struct settings settings;
     struct conf conf;
@@ -54,7 +58,7 @@ struct rig {
     /* the node */
     bool serving, lease, transferring, replaying;
     uint32_t lease_looks; /* the lease runs out when it was looked at so often; 0: it does not */
-    bool gone;            /* node and store: broker.c frees them between front_stop and front_release */
+    bool gone;            /* node and store: broker.c frees them between modules_stop and modules_free */
     uint32_t members_level;
     struct dl_members members;
     int refuse;          /* what the next proposals get */

@@ -18,7 +18,7 @@
 #include "common/json/json.h"
 #include "dledger/core/epoch.h"
 #include "tests/lib/paused_clock.h"
-#include "tests/unit/broker/front/backlog_rig.h"
+#include "tests/unit/broker/process/backlog_rig.h"
 
 #define SECOND_MS UINT64_C(1000)
 #define MINUTE_MS (60 * SECOND_MS)
@@ -169,7 +169,7 @@ static inline void end_clocked(void)
 {
     if (!rig.gone) {
         gate_end_pulls(rig.f.gate);
-        hold_end_all(rig.f.hold);
+        hold_end_all(rig.m.hold);
         rig_settle();
         while (rig.relay_count > 0)
             rig_relay_ends(ERR_TOO_LARGE, NULL, 0); /* After this error a request does not start over. */
@@ -277,7 +277,7 @@ static inline void fill_hold(void)
     static struct held hog;
     hog = (struct held){
         .wake = ignore_wake, .until_ms = loop_now_ms(rig.f.loop) + 30 * SECOND_MS, .bytes = HOLD_MAX_BYTES};
-    ck_assert_int_eq(hold_add(rig.f.hold, &hog, STR("Hog"), 0), 0);
+    ck_assert_int_eq(hold_add(rig.m.hold, &hog, STR("Hog"), 0), 0);
 }
 
 /* ---- the log and the index ---- */
@@ -417,8 +417,8 @@ static inline void require_users(void)
 {
     rig.settings.authentication = true;
     rig.settings.acl_stale_ms = HOUR_MS;
-    rig.f.admission = admission_new(&rig.f);
-    admission_guard(&rig.f, &rig.f.dispatch);
+    rig.f.admission = admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
+    admission_guard(&rig.f, rig.m.audit, rig.m.dispatch);
     front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored, NULL);
     rig_settle();
     for (uint64_t id = 1; id < CONNECTIONS; id++)

@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_FRONT_RIG_CLIENT_H
 #define TESTS_UNIT_FRONT_RIG_CLIENT_H
 
-#include "tests/unit/broker/front/rig_group.h"
+#include "tests/unit/broker/process/rig_group.h"
 
 static inline void rig_capture(void *arg, uint64_t conn_id, struct buf *head, struct buf *body)
 {
@@ -50,7 +50,7 @@ static inline void rig_send(struct reply_to reply, struct remoting_out *out, str
                               .reply = reply};
         if (rig.client_ops)
             req.handle.ops = rig.client_ops;
-        ck_assert_int_eq(dispatch_request(&rig.f.dispatch, &req), 0);
+        ck_assert_int_eq(dispatch_request(rig.m.dispatch, &req), 0);
     } else { /* as another replica's */
         struct dl_relay relay = {.term = gate_role(rig.f.gate)->term,
                                  .client = client,

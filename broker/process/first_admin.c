@@ -2,7 +2,7 @@
  * first_admin.c - see first_admin.h. A timer looks at the table until the key file is as it should be, and then stops:
  * a table that has a Super user keeps one.
  */
-#include "broker/first_admin.h"
+#include "broker/process/first_admin.h"
 
 #include <stdio.h>
 #include <sys/stat.h>

@@ -1,5 +1,5 @@
 /* peer_requests.c - passes a request from another replica to its handler. */
-#include "broker/remoting/peer_requests.h"
+#include "broker/process/peer_requests.h"
 
 #include "broker/clients/address_clients.h"
 #include "broker/clients/around.h"
@@ -16,44 +16,53 @@
 #include "broker/transaction/elsewhere.h"
 #include "common/protocol/codes.h"
 
-#define BROKER(handler, routing)
+#define BROKER(module, handler, routing)
 #define ROUTING(handler)
-#define PEER(handler) .fn = (handler)
+#define PEER(module, handler) .fn = (handler), .offset = offsetof(struct modules, module)
 #define NO_BROKER
 
-/* Returns the handler for a request of around.h, freshness.h or peer_subscriptions.h, or NULL. */
-static request_fn handler_of(int32_t code)
+struct peer_row {
+    int32_t code;
+    request_fn fn;
+    size_t offset; /* of its module in struct modules */
+};
+
+/* Returns the row for a request of around.h, freshness.h or peer_subscriptions.h, or NULL. */
+static const struct peer_row *row_of(int32_t code)
 {
-    static const struct dispatch_row rows[] = {
+    static const struct peer_row rows[] = {
+        {.code = HEART_BEAT,
+         PEER(client_handlers, peer_subscriptions_receive)}, /* Its row has the handler for clients. */
 #define REQUEST(name, number, broker, ...) {.code = (name), broker},
 #include "common/protocol/requests.def"
     };
-    if (code == HEART_BEAT) /* Its row has the handler for clients. */
-        return peer_subscriptions_receive;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         if (rows[i].code == code)
-            return rows[i].fn;
+            return rows[i].fn ? &rows[i] : NULL;
     return NULL;
 }
 
-void peer_request_serve(const struct front *f, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
+void peer_request_serve(struct modules *m, dl_peer_t from, uint64_t ticket, const struct dl_relay *relay)
 {
+    struct front *f = &m->f;
     struct dl_transport *t = f->transport;
     struct remoting_cmd cmd = {0};
     struct remoting_out out;
     struct buf *answer = NULL;
     struct err err;
     int rc = remoting_decode((const uint8_t *)relay->frame.p, relay->frame.len, &cmd, &err);
-    if (rc == 0 && handler_of(cmd.code)) {
+    const struct peer_row *row = rc == 0 ? row_of(cmd.code) : NULL;
+    if (row) {
         struct request req = {.cmd = &cmd,
                               .frame = relay->frame,
                               .reply = around_reply_to(f, ticket),
-                              .user = (void *)(uintptr_t)f};
-        handler_of(cmd.code)(&req);
+                              .context = f,
+                              .user = modules_at(m, row->offset)};
+        row->fn(&req);
         remoting_release(&cmd);
         return;
     }
-    if (rc != 0 || !elsewhere_take(f->elsewhere, from, &cmd, relay->frame))
+    if (rc != 0 || !elsewhere_take(m->elsewhere, from, &cmd, relay->frame))
         rc = ERR_MALFORMED;
     if (rc == 0) {
         remoting_response(&out, &cmd, RC_SUCCESS, (struct str){NULL, 0});

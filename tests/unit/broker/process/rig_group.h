@@ -5,7 +5,7 @@
 #include "broker/request/gate.h"
 #include "broker/state/readers/readers.h"
 #include "proto/command.pb-c.h"
-#include "tests/unit/broker/front/rig_state.h"
+#include "tests/unit/broker/process/rig_state.h"
 
 /* ---- node and store ---- */
 
@@ -367,7 +367,7 @@ static inline uint32_t rig_commit(void)
         buf_unref(p.buf);
     }
     if (count > 0)
-        front_on_applied(&rig.f);
+        modules_on_applied(&rig.m);
     return count;
 }
 
@@ -468,7 +468,7 @@ static inline void rig_role(bool serving, dl_peer_t leader)
     rig.serving = rig.lease = serving;
     status.core.leader = leader;
     status.core.term = gate_role(rig.f.gate)->term + 1;
-    front_on_changed(&rig.f, &status);
+    modules_on_changed(&rig.m, &status);
 }
 
 #endif

@@ -1,0 +1,12 @@
+/* intake.h - joins the table of requests to the table of modules: a request goes to the module that its row names. */
+#ifndef BROKER_PROCESS_INTAKE_H
+#define BROKER_PROCESS_INTAKE_H
+
+#include "broker/context/context.h"
+
+/* Returns the dispatch for clients' requests, for dispatch_release and free. `f` is that of a struct modules. */
+struct dispatch *intake_new_dispatch(struct front *f);
+/* Returns the gate behind that dispatch, for gate_free. */
+struct gate *intake_new_gate(const struct front *f, struct dispatch *dispatch);
+
+#endif
