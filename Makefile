@@ -160,7 +160,7 @@ subtree = $(patsubst %/,%,$(sort $(dir $(wildcard $1/*.c $1/*/*.c $1/*/*/*.c))))
 sources = $(wildcard $(1:%=%/*.c))
 
 ROOMS :=
-include $(wildcard proto/room.mk common/room.mk common/*/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk broker/room.mk \
+include $(wildcard proto/room.mk common/room.mk common/*/room.mk dledger/*/room.mk dledger/room.mk broker/*/room.mk \
   routes/room.mk nameserver/room.mk client/room.mk admin/room.mk tools/room.mk tools/*/room.mk console/room.mk)
 
 # $(call archives,rooms) and $(call syslibs,rooms): what a program made of these rooms is linked with.
@@ -229,7 +229,7 @@ $(if $(wildcard nameserver/main.c),$(eval $(call installed,mqnamesrv,nameserver/
 # `make LTO=` does without.
 include broker/send_path.mk
 NO_LTO := $(filter-out release,$(FLAVOUR))$(wildcard $(B)/mutated)$(findstring clang,$(shell $(CC) --version))
-COLD_OBJECTS := $(patsubst %,$(B)/obj/%/%.o,admin broker/recovery console tools/mqadmin tools/mqmigrate \
+COLD_OBJECTS := $(patsubst %,$(B)/obj/%/%.o,admin tools/mqrecover console tools/mqadmin tools/mqmigrate \
   tests/fuzz tests/scenario tests/sim)
 # The demos and `make check` save that time, unless CI runs them or the tuned broker has been built here before.
 ifeq ($(filter-out demo demo-% check check-long check-changed,$(GOALS))$(filter true,$(CI))$(wildcard $(B)/lto),)
@@ -251,14 +251,14 @@ $(B)/lto/flags: FORCE
 	$(call remember,$(CC) $(ALL_CPPFLAGS) $(LTO_CFLAGS) $(BROKER_LTO))
 $(B)/lto/%.o: %.c $(B)/lto/flags
 	$(call compile,$(LTO_CFLAGS))
-$(eval $(call installed,mqbroker,broker/main.c $(BROKER_LTO),$(BROKER_ROOMS),$(if $(BROKER_LTO),$$(LTO_CFLAGS))))
+$(eval $(call installed,mqbroker,broker/process/main.c $(BROKER_LTO),$(BROKER_ROOMS),$(if $(BROKER_LTO),$$(LTO_CFLAGS))))
 $(B)/bin/mqbroker: $(B)/lib/mqbroker.list
 $(B)/lib/mqbroker.list: FORCE
 	$(call remember,$(BROKER_LTO))
-$(eval $(call installed,mqrecover,$(wildcard broker/recovery/*.c broker/recovery/*/*.c),admin client $(BROKER_ROOMS)))
+$(eval $(call installed,mqrecover,$(wildcard tools/mqrecover/*.c tools/mqrecover/*/*.c),admin client $(BROKER_ROOMS)))
 $(eval $(call installed,mqconsole,console/main.c,$(call with_below,console)))
 $(eval $(call installed,mqmigrate,$(wildcard tools/mqmigrate/*.c),$(call with_below,migrate)))
-$(foreach t,$(filter-out mqmigrate,$(TOOLS)),$(eval $(call installed,$t,$(wildcard tools/$t.c) $(call sources,$(call subtree,tools/$t)),$(call with_below,tools))))
+$(foreach t,$(filter-out mqmigrate mqrecover,$(TOOLS)),$(eval $(call installed,$t,$(wildcard tools/$t.c) $(call sources,$(call subtree,tools/$t)),$(call with_below,tools))))
 
 # ---- The client library, for others ------------------------------------------------------------------------
 # It carries the parts of common/ it needs, in the same objects as our programs, and shows the names

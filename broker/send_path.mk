@@ -1,11 +1,12 @@
 # The files that every send passes. mqbroker gets them optimized across each other, which saves a tenth of a send's
 # instructions. Doing that for all its files would gain little more, and make each link take over a minute.
-SEND_PATH := $(call sources,broker/request broker/produce broker/state/base) \
-  $(addprefix broker/,hooks.c process/intake.c process/modules.c quota/throttle.c remoting/handle_send.c retention/disk_space.c \
-    retention/retention.c service/admission.c service/create.c service/level.c) \
+SEND_PATH := $(call sources,broker/pipeline/request broker/messaging/produce broker/state/base) \
+  $(addprefix broker/,process/hooks.c process/intake.c process/modules.c pipeline/quota/throttle.c \
+    protocols/remoting/handle_send.c storage/retention/disk_space.c storage/retention/retention.c \
+    pipeline/admission/admission.c pipeline/creation/create.c pipeline/replica/level.c) \
   $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c tables/age.c tables/append.c \
     tables/repeats.c tables/topics.c tables/traffic.c) \
-  $(addprefix broker/grpc/,messaging.c methods.c send_message.c send_wire.c submission.c core/arena.c core/bridge.c \
+  $(addprefix broker/protocols/grpc/,messaging.c methods.c send_message.c send_wire.c submission.c core/arena.c core/bridge.c \
     core/call.c core/sessions.c core/usage.c core/values.c) \
   $(addprefix common/base/,bytes.c clock.c crc.c jsonstr.c outq.c) \
   $(addprefix common/protocol/,internal_names.c known_properties.c message.c refusal.c remoting.c remoting_note.c \

@@ -43,7 +43,7 @@ $(foreach r,$(ROOMS),$(eval $(call unit_tests,$r)))
 $(B)/tests/unit/client/consumer/test_once_table: private ALL_LDFLAGS += -Wl,--wrap=mdb_dbi_open,--wrap=mdb_txn_commit
 # $(call wraps,sources): the linker's flags for their stand-ins; see tests/sim/world/stand_in.h.
 wraps = $(shell sed -n 's/^STAND_IN(\(.*\));/-Wl,--wrap=\1/p' $1)
-$(B)/tests/unit/broker/archive/test_shipping: private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))
+$(B)/tests/unit/broker/storage/archive/test_shipping: private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))
 $(addprefix $(B)/tests/unit/,admin/test_retention admin/plans/test_runner common/tls/test_tls_authorities): \
   private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))
 # The code of these folders starts no thread, so ThreadSanitizer needs only those of their tests that do.
@@ -99,7 +99,7 @@ $(foreach t,$(FUZZ_TARGETS:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/$t.o $(ob
 # mqbroker on a machine whose power a test can cut.
 FRAGILE := $(B)/bin/mqbroker_fragile
 FRAGILE_WRAPS := -Wl,--wrap=fdatasync,--wrap=pwritev,--wrap=sendmsg,--wrap=clock_wall_ms
-FRAGILE_OBJECTS := $(addprefix $(B)/obj/,broker/main.o tests/system/lib/fragile.o tests/system/lib/settable_clock.o)
+FRAGILE_OBJECTS := $(addprefix $(B)/obj/,broker/process/main.o tests/system/lib/fragile.o tests/system/lib/settable_clock.o)
 $(eval $(call program,bin/mqbroker_fragile,$(FRAGILE_OBJECTS),$(BROKER_ROOMS),$$(FRAGILE_WRAPS)))
 
 # Programs that measure: bench/<name>.c each.

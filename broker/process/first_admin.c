@@ -8,10 +8,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "broker/repair/repair.h"
-#include "broker/request/gate.h"
-#include "broker/service/create.h"
+#include "broker/pipeline/creation/create.h"
+#include "broker/pipeline/request/gate.h"
 #include "broker/state/tables/accounts.h"
+#include "broker/storage/repair/repair.h"
 #include "common/auth/key_make.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"

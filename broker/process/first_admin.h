@@ -14,7 +14,7 @@
 #ifndef BROKER_FIRST_ADMIN_H
 #define BROKER_FIRST_ADMIN_H
 
-#include "broker/context/context.h"
+#include "broker/pipeline/context/context.h"
 #include "common/runtime/worker.h"
 
 struct first_admin;

@@ -2,14 +2,14 @@
  * handlers.c - the BROKER handlers of common/protocol/requests.def. A code without one is answered with 3 (not
  * supported), and with its reason from common/protocol/unsupported.c.
  */
-#include "broker/remoting/handlers.h"
+#include "broker/protocols/remoting/handlers.h"
 
-#include "broker/cluster/cluster.h"
-#include "broker/lite/lite.h"
-#include "broker/migration/handlers.h"
-#include "broker/request/gate.h"
-#include "broker/snapshot/backup_requests.h"
-#include "broker/static/static.h"
+#include "broker/cluster/catalogue/cluster.h"
+#include "broker/cluster/static/static.h"
+#include "broker/messaging/lite/lite.h"
+#include "broker/messaging/migration/handlers.h"
+#include "broker/pipeline/request/gate.h"
+#include "broker/storage/snapshot/backup_requests.h"
 #include "common/protocol/codes.h"
 
 #define READ  ROW_LEADER

@@ -2,7 +2,7 @@
 #ifndef BROKER_PROCESS_INTAKE_H
 #define BROKER_PROCESS_INTAKE_H
 
-#include "broker/context/context.h"
+#include "broker/pipeline/context/context.h"
 
 /* Returns the dispatch for clients' requests, for dispatch_release and free. `f` is that of a struct modules. */
 struct dispatch *intake_new_dispatch(struct front *f);

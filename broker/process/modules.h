@@ -5,7 +5,7 @@
 #ifndef BROKER_PROCESS_MODULES_H
 #define BROKER_PROCESS_MODULES_H
 
-#include "broker/context/context.h"
+#include "broker/pipeline/context/context.h"
 #include "dledger/node.h"
 
 enum module_id {

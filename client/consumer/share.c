@@ -1,6 +1,6 @@
 /*
  * share.c - a consumer's share of a topic's queues: telling the broker which it has, reading which it is to have, and
- * taking and giving up queues accordingly. broker/remoting/handle_share.c shows question and answer.
+ * taking and giving up queues accordingly. broker/protocols/remoting/handle_share.c shows question and answer.
  *
  * A share is an array with a bool for each readable queue of the route, in the route's order. A static topic has
  * only its logical queues, as if one broker had them all. [loop]

@@ -1,6 +1,6 @@
 /*
  * exposure.h - the ways in which a broker can be open to the network, by the names and in the words that its log,
- * /readyz, mqadmin and the console share. broker/config/exposed.h decides which of them hold.
+ * /readyz, mqadmin and the console share. broker/pipeline/config/exposed.h decides which of them hold.
  */
 #ifndef COMMON_EXPOSURE_H
 #define COMMON_EXPOSURE_H

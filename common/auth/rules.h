@@ -1,7 +1,7 @@
 /*
  * rules.h - one rule of access control as plain data, and its texts. The model and the texts are those of RocketMQ's
  * ACL 2.0: "on Topic:orders*, Pub and Sub, from 10.0.0.0/8: Allow". What rules mean for a request is decided in
- * broker/access. Pure functions; any thread.
+ * broker/pipeline/access. Pure functions; any thread.
  *
  * The parsers fail with ERR_INVALID and name the text. Words are compared without regard to case, names exactly.
  * Apply refuses what resource_parse and rule_read refuse, so to accept more there takes a new level (levels.h).

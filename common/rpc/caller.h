@@ -9,7 +9,7 @@
  *
  * TLS and signatures come from the credentials that are attached to the loop (credentials.h).
  *
- * Loop thread only. Used by broker/registration/register.c and the tools.
+ * Loop thread only. Used by broker/cluster/registration/register.c and the tools.
  */
 #ifndef COMMON_CALLER_H
 #define COMMON_CALLER_H

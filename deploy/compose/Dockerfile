@@ -21,7 +21,7 @@ ARG COMMIT=""
 RUN [ -n "$COMMIT" ] || unset COMMIT; bin=build/release/bin; \
     make CFLAGS='-O2 -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables -falign-functions=1 -falign-jumps=1' \
         LDFLAGS=-Wl,--gc-sections,-z,pack-relative-relocs \
-        --eval='$(patsubst %,build/release/obj/%/%.o,admin console broker/recovery tools/mqadmin tools/mqmigrate): EXTRA_CFLAGS := -Os' \
+        --eval='$(patsubst %,build/release/obj/%/%.o,admin console tools/mqrecover tools/mqadmin tools/mqmigrate): EXTRA_CFLAGS := -Os' \
         $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
         $bin/mqrecover $bin/mqmigrate $bin/order_payment $bin/till
 RUN cd build/release/bin && \

@@ -27,7 +27,7 @@ struct dl_slice {
  * lent for the call. */
 struct dl_relay {
     /* The sender takes the receiver for the leader of this term. 0: not a client's, but the sender's own request to
-     * the receiver, whoever leads (broker/transaction/elsewhere.h). */
+     * the receiver, whoever leads (broker/messaging/transaction/elsewhere.h). */
     dl_term_t term;
     union addr client;
     struct str user;      /* The user whom the sender has authenticated; it may be empty. */
@@ -44,7 +44,7 @@ enum dl_fetch_what {
     DL_FETCH_BLOCK,           /* a copy of a damaged block of a queue's index */
     DL_FETCH_MAY_STOP,        /* to the leader: may the sender stop for a repair? */
     DL_FETCH_MAY_DROP_LOG,    /* to the leader: the sender has stopped; may it set its log aside? */
-    DL_FETCH_LOG,             /* committed records for a standby (broker/sites/stream.h) */
+    DL_FETCH_LOG,             /* committed records for a standby (broker/cluster/sites/stream.h) */
     DL_FETCH_SNAPSHOT_PACKED, /* as DL_FETCH_SNAPSHOT, with compressed pieces */
     DL_FETCH_LOG_NEXT,        /* the records that follow those of the previous request */
 };

@@ -2,7 +2,7 @@
  * fuzz_attributes.c - any bytes as changes of a topic's attributes: as JSON if they are some, else as "+k=v,-k". What
  * is accepted can be read back, and a request without changes leaves it as it is.
  */
-#include "broker/config/attributes.h"
+#include "broker/pipeline/config/attributes.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -14,10 +14,10 @@
 #undef ck_assert_msg
 #define ck_assert_msg(cond, ...) ENSURE(cond)
 
-#include "broker/delay/recall.h"
-#include "broker/retention/move.h"
-#include "broker/service/level.h"
+#include "broker/messaging/delay/recall.h"
+#include "broker/pipeline/replica/level.h"
 #include "broker/state/index/keys.h"
+#include "broker/storage/retention/move.h"
 #include "common/base/log.h"
 #include "tests/unit/broker/process/rig.h"
 

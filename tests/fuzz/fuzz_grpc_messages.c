@@ -4,13 +4,13 @@
  * Whatever is stored, the delivered message has only UTF-8 in its texts. Whatever a producer may send is delivered with
  * the same body, id, tag and message group. What send_wire.h reads and writes, protobuf-c does alike.
  */
-#include "broker/grpc/client_settings.h"
-#include "broker/grpc/core/credential.h"
-#include "broker/grpc/core/delivery.h"
-#include "broker/grpc/core/status.h"
-#include "broker/grpc/core/values.h"
-#include "broker/grpc/send_wire.h"
-#include "broker/grpc/submission.h"
+#include "broker/protocols/grpc/client_settings.h"
+#include "broker/protocols/grpc/core/credential.h"
+#include "broker/protocols/grpc/core/delivery.h"
+#include "broker/protocols/grpc/core/status.h"
+#include "broker/protocols/grpc/core/values.h"
+#include "broker/protocols/grpc/send_wire.h"
+#include "broker/protocols/grpc/submission.h"
 #include "common/base/cut.h"
 #include "common/protocol/compress.h"
 

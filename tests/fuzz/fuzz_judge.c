@@ -12,7 +12,7 @@
 #undef ck_assert_msg
 #define ck_assert_msg(cond, ...) ENSURE(cond)
 
-#include "tests/unit/broker/access/court.h"
+#include "tests/unit/broker/pipeline/access/court.h"
 
 static bool names_no(const struct remoting_cmd *cmd, const char *field)
 {

@@ -2,8 +2,8 @@
  * fuzz_plain_acl.c - any bytes as a file of ACL 1.0, and as a pattern of addresses. An error names the file, and only a
  * pattern with a star or a range has an address that it does not spell out.
  */
-#include "broker/access/plain_acl.h"
-#include "broker/access/white_list.h"
+#include "broker/pipeline/access/plain_acl.h"
+#include "broker/pipeline/access/white_list.h"
 #include "common/base/log.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

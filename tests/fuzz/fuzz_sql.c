@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "broker/filter/sql.h"
+#include "broker/pipeline/filter/sql.h"
 #include "common/base/mem.h"
 
 /* What does not compile passes nothing. */

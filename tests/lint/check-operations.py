@@ -16,7 +16,7 @@ NOT_DRAWN = "tests/chaos/cluster/not-drawn.txt"
 # Each source has a prefix, a file, and a pattern that finds names in it.
 SOURCES = (
     ("mqadmin", "docs/reference/mqadmin.md", r"^### (\w+)\n\n.*Has `--dry-run`"),
-    ("mqrecover", "broker/recovery/main.c", r'^    "(?:usage:| +) mqrecover ([\w-]+)'),
+    ("mqrecover", "tools/mqrecover/main.c", r'^    "(?:usage:| +) mqrecover ([\w-]+)'),
     ("console", "console/plans/actions.c", r'\{"(\w+)", RISK_'),
     ("route", "console/api/openapi.yaml", r"^  (/\S+):\n(?:    .*\n)*?    (?:post|put|patch|delete):"),
     ("setting", "docs/reference/configuration.md", r"^\| `(\w+)`†? \|.*(?:retention|delet|give up|skip those|lose data)"),

@@ -4,7 +4,7 @@
  * All replicas must take an entry for the same thing, also while some of them run a newer program than others. So
  * whatever changes the meaning of entries belongs to a level: new kinds, new fields of commands, new limits, names
  * that were refused before. A group is at one level. It is raised by an entry, CMD_LEVEL, which the leader proposes
- * when every member runs a program that knows the new level (broker/service/level.c). It never falls.
+ * when every member runs a program that knows the new level (broker/pipeline/replica/level.c). It never falls.
  *
  * To change a rule: make LEVEL_NEWEST one greater, and give the new level a row in limits[] (levels.c), with the same
  * numbers if none changes. New commands name that level in their table. Where apply does something else from then

@@ -1,5 +1,5 @@
 /*
- * quotas.h - the replicated limits of topics and users. Apply only stores them; broker/quota enforces them.
+ * quotas.h - the replicated limits of topics and users. Apply only stores them; broker/pipeline/quota enforces them.
  *
  * A quota belongs to a name, and outlives its topic or user. Otherwise a tenant could lift a quota by deleting the
  * topic and creating it again. Quotas are lent until the next entry is applied. Loop thread.

@@ -3,7 +3,7 @@
  *
  * An epoch begins with the first entry of its term (dledger/core/epoch.h). Each replica notices that by itself. From
  * LEVEL_READERS on the leader also records it with HISTORY_CHANGE, so that it outlasts restarts and snapshots.
- * broker/consume/rewind.h says what follows for consumers. Loop thread.
+ * broker/messaging/consume/rewind.h says what follows for consumers. Loop thread.
  */
 #ifndef BROKER_STATE_READERS_HISTORY_CHANGE_H
 #define BROKER_STATE_READERS_HISTORY_CHANGE_H

@@ -1,6 +1,6 @@
 /*
  * receipts.h - what two groups record about messages that pass from one's outbox to the other. With that, the sender
- * repeats what the receiver has lost by a change of history (broker/static/resends.h). Loop thread.
+ * repeats what the receiver has lost by a change of history (broker/cluster/static/resends.h). Loop thread.
  */
 #ifndef BROKER_STATE_STATIC_RECEIPTS_H
 #define BROKER_STATE_STATIC_RECEIPTS_H

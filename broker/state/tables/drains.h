@@ -5,7 +5,7 @@
  *   START --> running <-- PAUSE, RESUME --> paused -- FOLD --> folding -- FINISH --> folded        CANCEL: the row goes
  *
  * One entry, DRAIN_COPY, stores copies and moves the drain's offsets, and only if these are where its proposer saw
- * them. So each message is copied once, whoever leads (broker/scaling/drainer.h).
+ * them. So each message is copied once, whoever leads (broker/messaging/scaling/drainer.h).
  *
  * START makes the target, and makes it read-only. So drains cannot form a cycle, and to consume the target is to
  * consume exactly the source from `switched` to `next`. The group's offsets on the source move there at FINISH and no
@@ -33,7 +33,7 @@ struct drain {
     const struct topic *source;
     char group[GROUP_NAME_MAX + 1];   /* whose backlog it is; "": all of the source */
     char readers[GROUP_NAME_MAX + 1]; /* the group that consumes the target, or "" */
-    char key[DRAIN_KEY_MAX + 1];      /* see broker/scaling/drain_batch.h */
+    char key[DRAIN_KEY_MAX + 1];      /* see broker/messaging/scaling/drain_batch.h */
     enum drain_phase phase;
     uint32_t width; /* queues of the target */
     uint32_t rate;  /* messages a second; 0: no limit */

@@ -12,7 +12,7 @@
  * a flush begins, and those that are decided before that never have one.
  *
  * When a half is looked at next stands in the agenda, among the messages that are delivered later. Who proposes what,
- * and when: broker/remoting/handle_end.c and transactions.c. What was decided is remembered in outcomes.c.
+ * and when: broker/protocols/remoting/handle_end.c and transactions.c. What was decided is remembered in outcomes.c.
  */
 #include "broker/state/internal.h"
 

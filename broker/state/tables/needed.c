@@ -7,7 +7,7 @@
  * other tables. Where it lies now is noted here, and gone with its row.
  *
  * There may be 10 million such messages. So it is only counted how many lie in each stretch of the log; that tells
- * where the first of them is. Which ones these are the leader finds in the agenda (broker/retention/move.c).
+ * where the first of them is. Which ones these are the leader finds in the agenda (broker/storage/retention/move.c).
  *
  * What comes new lies at the end of the log. So state_needed_from() never falls, and a replica that forgets what lies
  * before it forgets nothing that it needs later.

@@ -1,7 +1,7 @@
 /*
  * overrides.c - settings that an operator has changed for the whole group (SETTINGS_PUT): names and values, as text.
  *
- * What they mean is the front's business (broker/config/live_settings.h). Apply never looks at one.
+ * What they mean is the front's business (broker/pipeline/config/live_settings.h). Apply never looks at one.
  */
 #include "broker/state/internal.h"
 

@@ -2,7 +2,7 @@
  * range.c - from where on the log is kept.
  *
  *   LOG_FORGET   what lies before this position is forgotten, on all replicas alike. Who proposes that, and when, and
- *                how the files go: broker/retention/retention.c
+ *                how the files go: broker/storage/retention/retention.c
  */
 #include <sys/param.h>
 

@@ -4,8 +4,8 @@
  */
 #include "admin/plans/groups.h"
 #include "admin/plans/topics.h"
-#include "broker/config/attributes.h"
-#include "broker/config/group_attributes.h"
+#include "broker/pipeline/config/attributes.h"
+#include "broker/pipeline/config/group_attributes.h"
 #include "broker/state/base/names.h"
 #include "common/base/mem.h"
 #include "tools/mqadmin/definitions/compare.h"

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/param.h>
 
-#include "broker/request/shared_walk.h"
+#include "broker/pipeline/request/shared_walk.h"
 #include "common/base/crc.h"
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/expiry.h"

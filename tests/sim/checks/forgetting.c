@@ -1,9 +1,9 @@
 /* forgetting.c - see forgetting.h. */
 #include "tests/sim/checks/forgetting.h"
 
-#include "broker/retention/forget.h"
-#include "broker/retention/laggards.h"
 #include "broker/state/archive/archive.h"
+#include "broker/storage/retention/forget.h"
+#include "broker/storage/retention/laggards.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"

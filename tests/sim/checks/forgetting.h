@@ -1,5 +1,5 @@
 /*
- * forgetting.h - watches the product's retention (broker/retention), by which the log forgets its oldest part. The
+ * forgetting.h - watches the product's retention (broker/storage/retention), by which the log forgets its oldest part. The
  * rules (tests/sim/README.md):
  *
  *   R11 replicas that have applied the same keep the log from the same position on, also after a restart

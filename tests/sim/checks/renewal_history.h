@@ -8,7 +8,7 @@
  *       - That replica can learn that the consumer is there. The lease lasts 15 s from its delivery. Whenever the
  *         consumer was connected for 2 s to it, or to a replica that it can reach, it lasts another 10 s.
  *
- * The checker looks at the simulated network and processes twice a second, and at nothing in broker/grpc.
+ * The checker looks at the simulated network and processes twice a second, and at nothing in broker/protocols/grpc.
  */
 #ifndef TESTS_SIM_RENEWAL_HISTORY_H
 #define TESTS_SIM_RENEWAL_HISTORY_H

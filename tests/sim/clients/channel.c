@@ -4,7 +4,7 @@
 #include <sys/param.h>
 #include <sys/queue.h>
 
-#include "broker/hooks.h"
+#include "broker/process/hooks.h"
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/roster.h"

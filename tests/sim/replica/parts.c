@@ -4,13 +4,13 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "broker/archive/archive.h"
-#include "broker/grpc/messaging.h"
+#include "broker/cluster/sites/sites.h"
+#include "broker/pipeline/request/gate.h"
 #include "broker/process/peer_requests.h"
-#include "broker/request/gate.h"
-#include "broker/sites/sites.h"
-#include "broker/snapshot/install.h"
-#include "broker/start_state.h"
+#include "broker/process/startup/start_state.h"
+#include "broker/protocols/grpc/messaging.h"
+#include "broker/storage/archive/archive.h"
+#include "broker/storage/snapshot/install.h"
 #include "common/base/clock.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/checks.h"

@@ -2,18 +2,18 @@
  * parts.h - what the files of a replica share. Private to them:
  *
  *   replica.c   starts and ends processes
- *   parts.c     puts the product's parts together as broker/broker.c does and broker/hooks.c do
+ *   parts.c     puts the product's parts together as broker/process/broker.c does and broker/process/hooks.c do
  *   rescuing.c  a process that cannot start, and asks the others for help
  */
 #ifndef TESTS_SIM_PARTS_H
 #define TESTS_SIM_PARTS_H
 
-#include "broker/async_flush.h"
-#include "broker/config/settings.h"
+#include "broker/pipeline/config/settings.h"
 #include "broker/process/modules.h"
-#include "broker/repair/repair.h"
-#include "broker/rescue.h"
-#include "broker/snapshot/copies.h"
+#include "broker/process/rescue.h"
+#include "broker/process/startup/async_flush.h"
+#include "broker/storage/repair/repair.h"
+#include "broker/storage/snapshot/copies.h"
 #include "tests/sim/replica/replica.h"
 
 struct replica {

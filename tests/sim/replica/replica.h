@@ -5,8 +5,8 @@
 #ifndef TESTS_SIM_REPLICA_H
 #define TESTS_SIM_REPLICA_H
 
-#include "broker/snapshot/snapshot_make.h"
 #include "broker/state/state.h"
+#include "broker/storage/snapshot/snapshot_make.h"
 #include "dledger/node.h"
 #include "tests/lib/fakedisk.h"
 #include "tests/sim/world/world.h"

@@ -1,5 +1,5 @@
 /*
- * rescuing.c - runs broker/rescue.c for a replica (parts.h).
+ * rescuing.c - runs broker/process/rescue.c for a replica (parts.h).
  *
  * rescue_run sets up timers and hooks and waits in loop_run, while the simulator has to go on. So it gets a thread,
  * only to have a stack of its own: the two never run at the same time, and all callbacks come from the simulator's.

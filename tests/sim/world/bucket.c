@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "broker/archive/repair.h"
 #include "broker/state/archive/archive.h"
+#include "broker/storage/archive/repair.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "common/objects/backend.h"

@@ -1,5 +1,5 @@
 /*
- * grpc_transport.h - stands in for common/grpc, the HTTP/2 server, so that all of broker/grpc runs unchanged.
+ * grpc_transport.h - stands in for common/grpc, the HTTP/2 server, so that all of broker/protocols/grpc runs unchanged.
  *
  * A call travels as a remoting frame, so that clients can use a channel. The request's fields are the call's metadata,
  * and its body is the one request message. The response comes when the call is finished. Its code is the gRPC status,

@@ -1,7 +1,7 @@
 /* process.c - see process.h. Events carry the number of the life, or of the timer's event, that they are meant for. */
 #include "tests/sim/world/process.h"
 
-#include "broker/retention/elapsed.h"
+#include "broker/storage/retention/elapsed.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"

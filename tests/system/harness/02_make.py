@@ -94,7 +94,7 @@ def goals_run_in_turn(root):
 def what_is_installed_is_tuned(root):
     small_tree(root)
     stub(root, "bin/cc", 'for word; do [ "$last" != -o ] || echo "$@" >"$word"; last=$word; done')
-    for name in ("broker/main.c", "broker/send.c", "console/main.c", "demo/demo.sh"):
+    for name in ("broker/process/main.c", "broker/send.c", "console/main.c", "demo/demo.sh"):
         stub(root, name, "")
     write(root, "broker/send_path.mk", "SEND_PATH := broker/send.c")
     broker = Path(root, "build/bin/mqbroker")

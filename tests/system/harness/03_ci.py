@@ -143,7 +143,7 @@ def the_release_check_resumes(root):
     assert check(COMMIT="bbb") == ("build a", "bbb: PASSED")
     assert check(COMMIT="ccc") == ("", "ccc: PASSED")
     assert check(EDITED="docs/faq.md tests/unit/test_a.c tests/sim/README.md") == ("build a b", "aaa: PASSED")
-    for path in "tests/sim/main.c", "broker/main.c", "tests/lib/a.h":
+    for path in "tests/sim/main.c", "broker/process/main.c", "tests/lib/a.h":
         assert check(EDITED=path) == ("build a b sim", "aaa: PASSED")
     assert check(CHANGES=" M Makefile") == ("build a b sim", "a tree that is not a commit: PASSED")
 

@@ -104,7 +104,7 @@ def describe(program):
 
 
 def live_keys():
-    with open(os.path.join(ROOT, "broker", "config", "live_settings.c"), encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "broker", "pipeline", "config", "live_settings.c"), encoding="utf-8") as f:
         keys = re.search(r"live_keys\[\] = \{(.*?)\};", f.read(), re.S)[1]
     return set(re.findall(r'"(\w+)"', keys.replace("LIVE_NAMESERVERS", '"namesrvAddr"')))
 

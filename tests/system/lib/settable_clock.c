@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/retention/elapsed.h"
+#include "broker/storage/retention/elapsed.h"
 #include "common/base/clock.h"
 
 /* The linker's option --wrap prescribes these two symbols. */

@@ -97,7 +97,7 @@ def single(root, name, number=0, **settings):
 
 def test_routes_are_back_soon(root):
     """Three groups and two nameservers, of which one, the other or both are away for a while. How soon the brokers call
-    again is counted in tests/unit/broker/registration/test_register.c."""
+    again is counted in tests/unit/broker/cluster/registration/test_register.c."""
     servers = [Nameserver(root, port) for port in PORTS]
     groups = [single(root, f"broker-{i}", i) for i in range(3)]
     topics = []

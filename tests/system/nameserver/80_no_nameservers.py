@@ -229,7 +229,7 @@ def seeds(root):
         client.send(ROUTE, {"topic": names[i % 3]})
     assert sorted(client.receive()[0]["opaque"] for _ in range(300)) == list(range(1, 301))
 
-    # A topic that comes to b brings along the group that reads it at a (broker/registration/introducer.h).
+    # A topic that comes to b brings along the group that reads it at a (broker/cluster/registration/introducer.h).
     seed.client().put("Read", b"x")
     where = {"consumerGroup": "g", "topic": "Read", "queueId": 0}
     seed.client().call(brokers.OFFSET_PUT, where | {"commitOffset": 1})

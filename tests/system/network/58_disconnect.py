@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""How a stopping broker behind a load balancer ends its clients' connections; see broker/address/disconnect.h."""
+"""How a stopping broker behind a load balancer ends its clients' connections; see broker/cluster/address/disconnect.h."""
 
 import os
 import struct

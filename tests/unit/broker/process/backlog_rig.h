@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_FRONT_BACKLOG_RIG_H
 #define TESTS_UNIT_FRONT_BACKLOG_RIG_H
 
-#include "broker/service/level.h"
+#include "broker/pipeline/replica/level.h"
 #include "tests/unit/broker/process/rig.h"
 
 #define ASKED 1 /* the opaque of all requests */

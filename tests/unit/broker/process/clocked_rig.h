@@ -8,13 +8,13 @@
 
 #include <sys/param.h>
 
-#include "broker/context/counters.h"
-#include "broker/retention/elapsed.h"
-#include "broker/service/admission.h"
-#include "broker/service/create.h"
+#include "broker/messaging/stats/flows.h"
+#include "broker/messaging/stats/pulls.h"
+#include "broker/pipeline/admission/admission.h"
+#include "broker/pipeline/context/counters.h"
+#include "broker/pipeline/creation/create.h"
 #include "broker/state/index/qindex.h"
-#include "broker/stats/flows.h"
-#include "broker/stats/pulls.h"
+#include "broker/storage/retention/elapsed.h"
 #include "common/json/json.h"
 #include "dledger/core/epoch.h"
 #include "tests/lib/paused_clock.h"

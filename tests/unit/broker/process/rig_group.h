@@ -2,7 +2,7 @@
 #ifndef TESTS_UNIT_FRONT_RIG_GROUP_H
 #define TESTS_UNIT_FRONT_RIG_GROUP_H
 
-#include "broker/request/gate.h"
+#include "broker/pipeline/request/gate.h"
 #include "broker/state/readers/readers.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/broker/process/rig_state.h"

@@ -7,12 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/clients/clients.h"
-#include "broker/consume/gather.h"
-#include "broker/consume/hold.h"
+#include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/hold.h"
+#include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/replica/damage.h"
 #include "broker/process/modules.h"
-#include "broker/remoting/handlers.h"
-#include "broker/service/damage.h"
+#include "broker/protocols/remoting/handlers.h"
 #include "common/auth/signature.h"
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"

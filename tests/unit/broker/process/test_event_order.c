@@ -1,8 +1,8 @@
 /* test_event_order.c - a leader that hangs, a stale table of users, and a full topic table. */
-#include "broker/service/admission.h"
-#include "broker/service/create.h"
-#include "broker/service/freshness.h"
-#include "broker/service/level.h"
+#include "broker/pipeline/admission/admission.h"
+#include "broker/pipeline/creation/create.h"
+#include "broker/pipeline/replica/freshness.h"
+#include "broker/pipeline/replica/level.h"
 #include "broker/state/internal.h"
 #include "tests/unit/broker/process/rig.h"
 

@@ -1,10 +1,10 @@
 /* The manual's limits that are too large to reach with requests. The tests set the counts that the broker compares. */
-#include "broker/consume/hold.h"
-#include "broker/context/counters.h"
-#include "broker/service/answer.h"
+#include "broker/messaging/consume/hold.h"
+#include "broker/pipeline/context/counters.h"
+#include "broker/pipeline/responses/answer.h"
 #include "broker/state/internal.h"
 #include "common/base/mem.h"
-#include "tests/unit/broker/lite/lite_rig.h"
+#include "tests/unit/broker/messaging/lite/lite_rig.h"
 
 #define MIB (UINT64_C(1) << 20)
 

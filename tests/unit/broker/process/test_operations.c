@@ -1,8 +1,8 @@
 /* The send and pull operations as a second protocol calls them: with no remoting command, and no frame in return. */
-#include "broker/consume/pull.h"
-#include "broker/consume/suggest.h"
-#include "broker/produce/send.h"
-#include "broker/service/level.h"
+#include "broker/messaging/consume/pull.h"
+#include "broker/messaging/consume/suggest.h"
+#include "broker/messaging/produce/send.h"
+#include "broker/pipeline/replica/level.h"
 #include "tests/unit/broker/process/rig.h"
 
 static struct send_request to_send;

@@ -2,7 +2,7 @@
  * How clients find their place in a queue: the questions of RocketMQ's clients, one after the other
  * (RebalancePushImpl.computePullFromWhere), with a message stored before each of them. The group must get it.
  */
-#include "broker/service/create.h"
+#include "broker/pipeline/creation/create.h"
 #include "tests/unit/broker/process/rig.h"
 
 #define SUSPENDED "6" /* suspend | subscription */

@@ -274,7 +274,7 @@ START_TEST(test_a_broker_that_asks_gets_the_decision)
 }
 END_TEST
 
-/* Or the broker would not ask for more after a while (broker/transaction/questions.h). */
+/* Or the broker would not ask for more after a while (broker/messaging/transaction/questions.h). */
 START_TEST(test_who_does_not_know_says_so)
 {
     be_asked("g", LMQ_UNDECIDED);

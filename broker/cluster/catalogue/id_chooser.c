@@ -1,0 +1,133 @@
+/* id_chooser.c - asks a nameserver for the cluster's running and absent groups, and then proposes a random id. */
+#include "broker/cluster/catalogue/id_chooser.h"
+
+#include "broker/cluster/catalogue/identity.h"
+#include "broker/cluster/catalogue/links.h"
+#include "broker/cluster/catalogue/membership.h"
+#include "broker/pipeline/config/settings.h"
+#include "broker/pipeline/creation/route_lookup.h"
+#include "broker/pipeline/request/gate.h"
+#include "broker/pipeline/request/standby.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/base/rng.h"
+#include "common/protocol/codes.h"
+
+#define ABSENT_NODES_MAX 100000u
+
+struct id_chooser {
+    const struct front *f;
+    struct route_lookup *route_lookup;
+    const struct peers *peers;
+    struct links *links; /* for the list of groups, which a group without a catalogue needs too */
+    bool is_busy, lacks_answer;
+};
+
+static bool can_propose(const struct front *f)
+{
+    return !f->stopped && gate_can_write(f->gate) && state_level(f->state) >= LEVEL_IDENTITY &&
+           !standby_is_on(f->settings, f->state);
+}
+
+static void on_recorded(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    (void)err, (void)e, (void)r;
+    ((struct id_chooser *)arg)->is_busy = false;
+}
+
+static void choose(struct id_chooser *c)
+{
+    c->is_busy = !c->lacks_answer && can_propose(c->f) && identity_id(c->f) == 0;
+    uint64_t id = rng_entropy();
+    if (c->is_busy)
+        identity_propose(c->f, id != 0 ? id : 1, clock_wall_ms(), 0, on_recorded, c);
+}
+
+static bool is_member(const struct front *f, struct str name)
+{
+    return str_is(name, f->settings->broker_name) ||
+           (membership_is_started(f) && catalogue_member(state_catalogue(f->state), name));
+}
+
+/* RocketMQ's nameservers refuse the question, or leave it unanswered. */
+static void on_absent(void *arg, int err, const struct remoting_cmd *response)
+{
+    struct id_chooser *c = arg;
+    struct json_doc *doc = NULL;
+    if (err == 0 && response->code == RC_SUCCESS &&
+        json_parse(response->body, ABSENT_NODES_MAX, &doc, NULL) == 0)
+        for (const struct json *group = json_root(doc)->first; group; group = group->next)
+            c->lacks_answer |= !is_member(c->f, json_get_str(group, "brokerName"));
+    json_free(doc);
+    choose(c);
+}
+
+static void check_listed(void *arg, const char *name)
+{
+    struct id_chooser *c = arg;
+    const struct peer_status *peer = peers_status(c->peers, name);
+    c->lacks_answer |= !(peer && peer->has_answered) && !is_member(c->f, str_of(name));
+}
+
+static void on_list(void *arg, bool is_fresh)
+{
+    struct id_chooser *c = arg;
+    c->lacks_answer = !is_fresh;
+    links_visit_cluster(c->links, check_listed, c);
+    if (c->lacks_answer || c->f->stopped)
+        c->is_busy = false;
+    else
+        route_lookup_absent(c->route_lookup, on_absent, c);
+}
+
+static bool has_nameservers(const struct front *f)
+{
+    struct buf *nameservers = settings_nameservers(f->settings);
+    bool has = nameservers->data[0] != '\0';
+    buf_unref(nameservers);
+    return has;
+}
+
+void id_chooser_look(struct id_chooser *c, bool has_searched)
+{
+    const struct front *f = c->f;
+    if (c->is_busy || !can_propose(f))
+        return;
+    if (identity_follows_setting(f)) {
+        c->is_busy = true;
+        identity_propose(f, identity_id(f), 0, 0, on_recorded, c);
+        return;
+    }
+    if (identity_id(f) != 0 || (!has_searched && !membership_obstacle(f)))
+        return;
+    struct group_claim own = identity_claim(f);
+    c->lacks_answer = false;
+    if (relation_predates_ids(&own) || !has_nameservers(f)) {
+        choose(c);
+    } else if (front_nameserver(f) || membership_is_started(f)) { /* A broker may answer instead. */
+        c->is_busy = true;
+        links_refresh(c->links, 0, on_list, c);
+    }
+}
+
+struct id_chooser *id_chooser_new(const struct front *f, struct route_lookup *route_lookup,
+                                  const struct peers *peers)
+{
+    struct id_chooser *c = mem_new(1, sizeof *c);
+    *c = (struct id_chooser){.f = f,
+                             .route_lookup = route_lookup,
+                             .peers = peers,
+                             .links = links_new(f, route_lookup, LINKS_TO_ANY)};
+    return c;
+}
+
+void id_chooser_stop(struct id_chooser *c)
+{
+    links_stop(c->links);
+}
+
+void id_chooser_free(struct id_chooser *c)
+{
+    links_free(c->links);
+    free(c);
+}

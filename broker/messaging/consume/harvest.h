@@ -1,0 +1,54 @@
+/*
+ * harvest.h - the messages for one answer to a pull. Called by pull.c; loop thread.
+ *
+ *   index rows --> filter --> bytes --> filter --> done
+ *     ^                                   |
+ *     '------ SQL: too few have passed ---'
+ *
+ * Tags are mostly decided by the index, so one round fills the answer. An SQL condition needs the message itself and
+ * may be slow: it is judged in pieces (common/runtime/pieces.h), and in further rounds until the answer is full or a
+ * limit is reached. Follows RocketMQ's DefaultMessageStore.getMessage.
+ */
+#ifndef BROKER_FRONT_HARVEST_H
+#define BROKER_FRONT_HARVEST_H
+
+#include "broker/pipeline/context/context.h"
+#include "broker/pipeline/filter/filter.h"
+
+struct group_progress;
+
+#define HARVEST_ROWS_MAX      4096u /* looked at for one answer; then its client is told to go on from there */
+#define HARVEST_SQL_BYTES_MAX (128u << 20) /* of all messages that wait to be judged, and their pulls */
+#define HARVEST_DISK_MS       20u          /* Then a round that needs the read worker is the last. */
+
+struct crop {
+    /* 0; or there are no messages because of ERR_AGAIN: the index block of `next` has to be loaded first, ERR_CLOSED:
+     * the client has gone or this process ends, or another error that `what` explains. */
+    int err;
+    char what[80];
+    struct buf
+        *body; /* lent: the messages, with their queue offsets and positions; may be NULL without any */
+    uint32_t count;
+    uint64_t next;     /* all before this offset are in `body`, or were dropped */
+    dl_pos_t position; /* of the last message looked at; 0: none */
+};
+
+struct harvest_order {
+    struct str group, topic;     /* with a NUL behind them; lent until `done` */
+    const struct filter *filter; /* lent as well */
+    uint32_t topic_uid, queue_id;
+    uint64_t from, end;          /* offsets from..end-1 exist */
+    uint32_t count_max;          /* 1 to HARVEST_ROWS_MAX */
+    struct client_handle handle; /* of the client, if it is connected to this replica */
+    uint64_t client;             /* pending_client */
+    size_t pull_bytes;           /* memory that the pull takes, with its request and its filter */
+    bool skips_acknowledged;     /* What the group has acknowledged by POP is dropped. */
+    void (*done)(void *arg, const struct crop *crop);
+    void *arg;
+};
+
+/* Calls `done` once, from within or later. */
+void harvest_start(const struct front *f, const struct group_progress *group_progress,
+                   const struct harvest_order *order);
+
+#endif

@@ -1,0 +1,116 @@
+/* lag.c - see lag.h. */
+#include "broker/messaging/consume/lag.h"
+
+#include "broker/messaging/consume/failures.h"
+#include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/group_progress.h"
+#include "broker/messaging/consume/passed_over.h"
+#include "broker/messaging/consume/pop_progress.h"
+#include "broker/messaging/stats/pulls.h"
+#include "broker/pipeline/clients/clients.h"
+#include "broker/state/tables/drains.h"
+#include "common/base/clock.h"
+
+static uint64_t later(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t wall_ms(const struct front *f, uint64_t loop_ms)
+{
+    uint64_t age_ms = loop_now_ms(f->loop) - loop_ms;
+    return clock_wall_ms() - age_ms;
+}
+
+static struct index_row row_at(const struct front *f, struct str topic, uint64_t offset, struct lag *lag)
+{
+    struct index_row row = {0};
+    uint32_t queue_id = (uint32_t)lag->place.queue_id, n;
+    if (state_is_archived(f->state, topic, queue_id, offset)) { /* Statistics never wait for the archive. */
+        row.store_ms = state_store_time(f->state, topic, queue_id, offset);
+    } else if (state_rows(f->state, topic, queue_id, offset, 1, &row, &n) == ERR_AGAIN) {
+        lag->cold = true;
+        lag->cold_offset = offset;
+        row.store_ms = state_store_time(f->state, topic, queue_id, offset);
+    }
+    return row;
+}
+
+/* NULL: nobody expects the group's offsets on this topic to move. It is offline or switched off, or its members keep
+ * their own. */
+static const struct subscription *at_work(const struct front *f, struct str group, struct str topic)
+{
+    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
+    if (!g || g->model.broadcasting)
+        return NULL;
+    const struct group *config = state_group(f->state, group);
+    return !config || config->consume_enable ? clients_subscription(g, topic) : NULL;
+}
+
+static struct lag measure(const struct group_progress *group_progress, struct str group,
+                          const struct topic *t, uint32_t queue_id, bool follow_drain)
+{
+    const struct front *f = group_progress->f;
+    struct str topic = {t->name, t->name_len};
+    struct last_pull pull = pulls_last(group_progress->pulls, (struct group_queue){group, t->uid, queue_id});
+    struct lag lag = {.place.queue_id = queue_id, .client = pull.client};
+    struct place *p = &lag.place;
+    (void)!state_queue_bounds(f->state, topic, queue_id, &p->begin, &p->end);
+    p->pulled_ms = pull.client ? wall_ms(f, pull.pulled_ms) : 0;
+    p->known = gather_offset(group_progress->gather, group, topic, queue_id, &p->offset) == 0;
+    const struct drain *drain = state_drain_of(f->state, group, t->uid);
+    if (drain && follow_drain && queue_id < drain_queues(drain)) {
+        p->offset = drain_has_begun(drain) || !p->known ? drain->next[queue_id] : p->offset;
+        p->known = p->relayed = true;
+    }
+    bool pops = !p->relayed && pop_progress_count(f, group, t, p);
+    if (!p->known)
+        return lag;
+    passed_over_describe(group_progress, (struct group_queue){group, t->uid, queue_id}, p);
+    if (p->offset > p->begin)
+        p->consumed_ms = row_at(f, topic, p->offset - 1, &lag).store_ms;
+    if (later(p->offset, p->begin) >= p->end)
+        return lag;
+
+    failures_describe(group_progress, group, t, p);
+    struct index_row first = row_at(f, topic, later(p->offset, p->begin), &lag);
+    lag.position = first.size > 0 ? first.position : 0;
+    p->oldest_ms = first.store_ms;
+    p->growing_ms = pull.trend.growing_ms ? wall_ms(f, pull.trend.growing_ms) : 0;
+    p->pace = pull.trend.pace;
+    /* After a reset the last pull counts only once a consumer has begun at the new offset; that is a move, too. */
+    const struct reset_mark *reset = state_reset_mark(f->state, group, topic, queue_id);
+    uint64_t begun_ms = reset && reset->until_ms ? reset->until_ms - RESET_GUARD_MS : 0;
+    p->at_reset = reset && reset->offset == p->offset;
+    if (!pops && (!reset || begun_ms) && pull.offset > later(p->offset, p->begin) && pull.offset <= p->end)
+        p->in_flight = pull.offset - later(p->offset, p->begin);
+    const struct subscription *s = at_work(f, group, topic);
+    uint64_t waits_ms = pops ? pop_progress_still_ms(f, group, t, p) : first.store_ms;
+    if (s && !drain) /* during a drain its offsets are meant to stand still */
+        p->still_ms = later(later(waits_ms, begun_ms), wall_ms(f, later(pull.moved_ms, s->since_ms)));
+    return lag;
+}
+
+struct lag lag_of(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                  uint32_t queue_id)
+{
+    return measure(group_progress, group, t, queue_id, true);
+}
+
+struct lag lag_as_committed(const struct group_progress *group_progress, struct str group,
+                            const struct topic *t, uint32_t queue_id)
+{
+    return measure(group_progress, group, t, queue_id, false);
+}
+
+bool lag_is_stuck(const struct front *f, const struct lag *lag)
+{
+    return place_is_stuck(&lag->place, clock_wall_ms(), (uint64_t)f->settings->stuck_after_ms);
+}
+
+struct patience lag_patience(const struct front *f)
+{
+    const struct settings *s = f->settings;
+    return (struct patience){(uint64_t)s->stuck_after_ms, (uint64_t)s->nobody_after_ms,
+                             (uint64_t)s->slow_after_ms};
+}

@@ -1,0 +1,68 @@
+/* pop_progress.c - see pop_progress.h. */
+#include "broker/messaging/consume/pop_progress.h"
+
+#include <sys/param.h>
+
+#include "broker/messaging/consume/group_progress.h"
+#include "broker/messaging/stats/pulls.h"
+#include "broker/pipeline/request/gate.h"
+#include "broker/state/tables/request_modes.h"
+#include "common/base/clock.h"
+
+uint64_t pop_progress_time(const struct front *f)
+{
+    const struct gate_role *role = gate_role(f->gate);
+    return state_lease_time(f->state, clock_mono_ms(), role->serving ? role->term : 0);
+}
+
+static uint64_t wall_ms_of(const struct front *f, uint64_t lease_ms)
+{
+    uint64_t now_ms = pop_progress_time(f), shifted_ms = clock_wall_ms() + lease_ms;
+    return shifted_ms > now_ms ? shifted_ms - now_ms : 0;
+}
+
+bool pop_progress_count(const struct front *f, struct str group, const struct topic *t, struct place *p)
+{
+    const struct lease_queue *q = state_lease_queue(f->state, group, t, (uint32_t)p->queue_id);
+    const struct request_mode *mode = q ? NULL : state_request_mode(f->state, group, t);
+    if (!q && !(mode && mode->pop))
+        return false;
+    struct lease_counts counts = state_lease_counts(q, pop_progress_time(f));
+    p->pop = 1;
+    p->settled = state_lease_settled(q, MAX(p->offset, p->begin));
+    /* The offset may include a pull commit that has not reached the table yet. */
+    p->in_flight = MIN(counts.in_flight, place_lag(p));
+    p->retried = counts.retried;
+    p->max_attempt = counts.max_attempt;
+    p->leases_full = q && q->cursor < p->end && state_lease_queue_is_full(f->state, q);
+    return true;
+}
+
+uint64_t pop_progress_still_ms(const struct front *f, struct str group, const struct topic *t,
+                               const struct place *p)
+{
+    const struct lease_queue *q = state_lease_queue(f->state, group, t, (uint32_t)p->queue_id);
+    if (!q)
+        return p->oldest_ms;
+    uint64_t waits_ms = q->count > 0 ? wall_ms_of(f, state_lease_next_due_ms(q)) : UINT64_MAX;
+    uint64_t next = MAX(q->cursor, p->begin);
+    if (next < p->end) {
+        uint64_t stored_ms = state_store_time(f->state, str_of(t->name), (uint32_t)p->queue_id, next);
+        waits_ms = MIN(waits_ms, stored_ms);
+    }
+    uint64_t moved_ms = wall_ms_of(f, q->moved_ms);
+    return waits_ms == UINT64_MAX ? moved_ms : MAX(waits_ms, moved_ms);
+}
+
+void pop_progress_sample(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                         const struct place *p, uint64_t span_ms)
+{
+    const struct front *f = group_progress->f;
+    struct group_queue name = {group, t->uid, (uint32_t)p->queue_id};
+    const struct lease_queue *q = state_lease_queue(f->state, group, t, name.queue_id);
+    if (!q || q->moved_ms + span_ms < pop_progress_time(f))
+        return;
+    uint64_t now_ms = loop_now_ms(f->loop);
+    lag_trend_note(pulls_on_move(group_progress->pulls, name, now_ms), p->end - place_lag(p), p->end, now_ms,
+                   (uint64_t)f->settings->slow_after_ms);
+}

@@ -1,0 +1,660 @@
+/*
+ * pull.c - see pull.h. Follows RocketMQ's PullMessageProcessor.
+ */
+#include "broker/messaging/consume/pull.h"
+
+#include <string.h>
+#include <sys/param.h>
+
+#include "broker/messaging/consume/failures.h"
+#include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/guard.h"
+#include "broker/messaging/consume/harvest.h"
+#include "broker/messaging/consume/hold.h"
+#include "broker/messaging/consume/passed_over.h"
+#include "broker/messaging/consume/precedence.h"
+#include "broker/messaging/consume/rewind.h"
+#include "broker/messaging/consume/suggest.h"
+#include "broker/messaging/stats/flows.h"
+#include "broker/messaging/stats/pulls.h"
+#include "broker/messaging/stats/recent.h"
+#include "broker/pipeline/admission/admission.h"
+#include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/context/counters.h"
+#include "broker/pipeline/request/gate.h"
+#include "broker/pipeline/request/standby.h"
+#include "broker/state/archive/source.h"
+#include "broker/state/base/hash.h"
+#include "broker/state/static/static.h"
+#include "broker/state/tables/drains.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "dledger/core/epoch.h"
+
+#define PRECEDENCE_WAIT_MS \
+    200u /* no commit wakes a pull that waits for another queue: its client asks again */
+
+#define PERM_READ 4u
+
+#define NO_QUEUE UINT32_MAX /* No new message wakes a pull that is held on this queue. */
+
+struct bounds {
+    uint64_t min, max; /* offsets min..max-1 exist */
+};
+
+struct pull {
+    struct held held; /* first: hold.c gives it back */
+    const struct front *f;
+    const struct pulling *pulling;
+    struct pending *request;
+    void (*done)(struct pending *p, const struct pull_result *result);
+    struct filter *filter;
+    uint64_t edition;
+    int64_t subscription_version;
+    int64_t offset;       /* moves on over what the filter drops */
+    dl_pos_t position;    /* of the last message looked at; 0: none yet */
+    struct bounds bounds; /* when the harvest began */
+    uint32_t queue_id, count_max;
+    uint32_t topic_uid;   /* which topic of this name: it may be deleted and made again */
+    dl_index_t reset;     /* the last one under which guard.c has let it pass; 0: none */
+    uint64_t poll_end_ms; /* It saves held.until_ms during wait_for_capacity. */
+    bool may_wait, may_lack_offset, commits, is_browsing;
+    enum pull_status rewind_status; /* See rewind.h for these four. */
+    bool obeys, can_seek, prefetches;
+    bool is_shared; /* The members of its group share their offsets. */
+    bool placed;    /* the group's place on the queue is in the log, or nobody needs it there */
+    struct str group, topic, zone;
+    char names[];
+};
+
+static void run(struct pull *p);
+
+/* ---- for operators ---- */
+
+static struct group_queue queue_of(const struct pull *p)
+{
+    return (struct group_queue){p->group, p->topic_uid, p->queue_id};
+}
+
+static void note_pull(const struct pull *p)
+{
+    char client[CLIENT_ID_MAX + 1];
+    if (p->request->on_follower || p->offset < 0)
+        return;
+    clients_name(p->f->clients, p->request, client);
+    if (pulls_on_pull(p->pulling->pulls, queue_of(p), client, (uint64_t)p->offset, loop_now_ms(p->f->loop)))
+        flows_touch(p->pulling->flows, p->topic_uid);
+}
+
+/* A consumer that has finished all that it may have is not stuck: an operator would be advised to skip its message. */
+static void note_held_back(const struct pull *p)
+{
+    uint64_t committed;
+    if (gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+        committed != (uint64_t)p->offset)
+        return;
+    pulls_on_move(p->pulling->pulls, queue_of(p), loop_now_ms(p->f->loop));
+    flows_touch(p->pulling->flows, p->topic_uid);
+}
+
+/* Before p->offset moves on. */
+static void note_crop(const struct pull *p, const struct crop *crop)
+{
+    if (p->f->stopped || (crop->err != 0 && crop->err != ERR_AGAIN))
+        return;
+    char client[CLIENT_ID_MAX + 1];
+    clients_name(p->f->clients, p->request, client);
+    struct str given =
+        crop->count > 0 ? (struct str){(const char *)crop->body->data, crop->body->len} : STR("");
+    recent_on_pull(p->pulling->recent, queue_of(p), client, (uint64_t)p->offset, crop->next, given,
+                   clock_wall_ms());
+    if (p->filter && p->is_shared)
+        passed_over_note(p->pulling->group_progress, queue_of(p), (uint64_t)p->offset, crop);
+}
+
+/* ---- answers ---- */
+
+static void pull_free(struct pull *p)
+{
+    filter_free(p->filter);
+    free(p);
+}
+
+/* It has been answered, or nobody waits for it. */
+static void end(struct pull *p)
+{
+    gate_end(p->request);
+    pull_free(p);
+}
+
+/* This replica does not lead, or no longer: the leader answers, from the beginning. */
+static void give_back(struct pull *p)
+{
+    gate_again(p->request);
+    pull_free(p);
+}
+
+static struct offset_name name_of(const struct pull *p)
+{
+    return (struct offset_name){p->group, p->topic, p->queue_id};
+}
+
+static struct browse_history browsed_history(const struct pull *p)
+{
+    if (!p->is_browsing)
+        return (struct browse_history){0};
+    const struct front *f = p->f;
+    /* Each run of --dev has a new folder, in which the uids begin again. */
+    const char *store = f->settings->dev ? f->settings->store_dir : f->settings->broker_name;
+    uint64_t id = digest_u64(digest_bytes(DIGEST_SEED, store, strlen(store)), p->topic_uid);
+    struct browse_history history = {.topic_id = (int64_t)(id >> 1),
+                                     .epoch = (int64_t)dl_epoch_of(state_place(f->state).term)};
+    const struct topic *t = state_topic_by_uid(f->state, p->topic_uid);
+    struct history_change change;
+    if (t && state_history_change(f->state, &change))
+        history.epoch_start = (int64_t)state_offset_at(f->state, t, p->queue_id, change.position).low;
+    return history;
+}
+
+static void answer(struct pull *p, enum pull_status status, const char *reason, uint64_t next,
+                   struct bounds b, struct buf *body)
+{
+    struct offset_name q = name_of(p);
+    if (p->reset && status != PULL_OFFSET_MOVED)
+        guard_on_given(p->pulling->guard, &q, p->reset, next);
+    struct rewind_reader reader;
+    int64_t history_id = 0;
+    if (rewind_find_reader(p->f, p->pulling->gather, p->request, &q, &reader)) {
+        rewind_on_pulled(p->pulling->rewind, &reader, next);
+        history_id = rewind_history_id(p->pulling->rewind, &reader);
+    }
+    if (p->may_lack_offset && !p->request->on_follower && status != PULL_OFFSET_MOVED)
+        pulls_expect(p->pulling->pulls, queue_of(p), next);
+    /* A pull that a follower has handed to us would be handed on again. */
+    bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
+    uint32_t broker = may_move
+                          ? suggest_broker(p->f, p->pulling->replica_drain, p->group, p->zone, p->position)
+                          : SUGGEST_LEADER;
+    p->done(p->request, &(struct pull_result){status, reason, next, b.min, b.max, broker, body, history_id,
+                                              browsed_history(p)});
+    end(p);
+}
+
+static void fail(struct pull *p, const char *what, int err)
+{
+    if (p->request->on_follower) {
+        give_back(p);
+        return;
+    }
+    reply_code(&p->request->reply, err == ERR_BUSY ? RC_SYSTEM_BUSY : RC_SYSTEM_ERROR, "%s: %s", what,
+               state_load_failure(p->f->state, err));
+    end(p);
+}
+
+/* ---- waiting ---- */
+
+/* The group subscribes otherwise by now. With the old filter we would pass over messages that it wants, so its client
+ * has to pull again. */
+static bool subscription_changed(const struct pull *p)
+{
+    if (p->edition == 0)
+        return false;
+    const struct client_group *g = clients_group(p->f->clients, CLIENT_CONSUMER, p->group);
+    if (!g || !clients_subscription(g, p->topic))
+        return false;
+    const struct subscription *s =
+        clients_subscription_for(p->f->clients, g, p->topic, p->request, p->subscription_version);
+    return !s || s->edition != p->edition;
+}
+
+bool pull_is_forbidden(const struct front *f, struct str group, uint32_t topic_uid)
+{
+    const struct group *g = state_group(f->state, group);
+    const struct topic *t = topic_uid != 0 ? state_topic_by_uid(f->state, topic_uid) : NULL;
+    if (g && !g->consume_enable)
+        return true;
+    return t && (!(f->settings->broker_permission & t->perm & PERM_READ) || state_banned(f->state, group, t));
+}
+
+static void on_wake(struct held *w, enum hold_end why)
+{
+    struct pull *p = (struct pull *)w;
+    if (why == HOLD_NOBODY_WAITS) {
+        end(p);
+        return;
+    }
+    if (pull_is_forbidden(p->f, p->group, p->topic_uid)) {
+        give_back(p);
+        return;
+    }
+    struct bounds b;
+    if (subscription_changed(p) &&
+        state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) == 0) {
+        answer(p, PULL_NOTHING_NEW, "SUBSCRIPTION_CHANGED", (uint64_t)p->offset, b, NULL);
+        return;
+    }
+    p->may_wait = why == HOLD_NEWS;
+    run(p);
+}
+
+/* The client's next pull goes to the next piece of its logical queue. */
+static bool is_sealed(const struct pull *p)
+{
+    const struct topic *t = p->request->logical.is_set ? state_topic(p->f->state, p->topic) : NULL;
+    return t && t->uid == p->topic_uid && static_is_sealed(t, p->queue_id);
+}
+
+/* There is nothing to give: wait for messages, or say so with `status`. */
+static void nothing(struct pull *p, enum pull_status status, const char *reason, struct bounds b)
+{
+    if (!p->may_wait || loop_now_ms(p->f->loop) >= p->held.until_ms || is_sealed(p)) {
+        answer(p, status, reason, (uint64_t)p->offset, b, NULL);
+        return;
+    }
+    int rc = hold_add(p->pulling->hold, &p->held, p->topic, p->queue_id);
+    if (rc == ERR_TIMEOUT) {
+        answer(p, status, reason, (uint64_t)p->offset, b, NULL);
+    } else if (rc == ERR_CLOSED) {
+        end(p);
+    } else if (rc) {
+        /* Not "nothing new": on that, clients pull again at once. On an error they wait for 1 to 3 s. */
+        reply_code(&p->request->reply, RC_SYSTEM_BUSY,
+                   "too many pulls wait for messages here (%u pulls or %u bytes)", HOLD_MAX, HOLD_MAX_BYTES);
+        end(p);
+    }
+}
+
+static void on_capacity_wait_end(struct held *w, enum hold_end why)
+{
+    w->wake = on_wake;
+    w->until_ms = ((struct pull *)w)->poll_end_ms;
+    on_wake(w, why == HOLD_TIME_IS_UP ? HOLD_NEWS : why);
+}
+
+/* Reads are usually busy for milliseconds, but after an error RocketMQ's clients leave the queue alone for up to 3 s.
+ * So a long poll tries again at each tick of the hold, and is refused only when its time is up. */
+static void wait_for_capacity(struct pull *p, const char *what)
+{
+    uint64_t now_ms = loop_now_ms(p->f->loop);
+    p->poll_end_ms = p->held.until_ms;
+    p->held.until_ms = now_ms;
+    p->held.wake = on_capacity_wait_end;
+    if (now_ms >= p->poll_end_ms || hold_add(p->pulling->hold, &p->held, p->topic, NO_QUEUE) != 0)
+        fail(p, what, ERR_BUSY);
+}
+
+/* ---- messages ---- */
+
+static bool is_same_topic(const struct pull *p)
+{
+    const struct topic *t = state_topic(p->f->state, p->topic);
+    return t && t->uid == p->topic_uid;
+}
+
+/* The filter has dropped all before p->offset. That may have taken some turns, in which the pull was not held and has
+ * missed what would have woken it: new messages, the end of its time, a new leader. */
+static void none_passed(struct pull *p)
+{
+    struct bounds b;
+    if (!is_same_topic(p) || state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
+        run(p);
+    else if (p->offset < (int64_t)b.max)
+        answer(p, PULL_NO_MATCH, "NO_MATCHED_MESSAGE", (uint64_t)p->offset, b, NULL);
+    else if (p->request->on_follower || !gate_can_read(p->f->gate))
+        give_back(p);
+    else
+        nothing(p, PULL_NO_MATCH, "NO_MATCHED_MESSAGE", b);
+}
+
+static void on_rows_loaded(void *arg, int err)
+{
+    struct pull *p = arg;
+    if (err == 0) {
+        run(p);
+        return;
+    }
+    if (err == ERR_BUSY && p->may_wait) {
+        wait_for_capacity(p, "the index or the archive is busy");
+        return;
+    }
+    if (err != ERR_BUSY && err != ERR_CLOSED && err != ERR_NOT_FOUND && !p->f->stopped)
+        failures_note(p->pulling->group_progress, queue_of(p), (uint64_t)p->offset,
+                      state_load_failure(p->f->state, err));
+    bool is_archived = state_is_archived(p->f->state, p->topic, p->queue_id, (uint64_t)p->offset);
+    fail(p, is_archived ? "the archive cannot be read" : "the index cannot be read", err);
+}
+
+static void load_rows(struct pull *p, uint32_t queue_id, uint64_t offset)
+{
+    int rc = state_load_rows(p->f->state, p->topic, queue_id, offset, on_rows_loaded, p);
+    if (rc != 0)
+        on_rows_loaded(p, rc == ERR_UNSUPPORTED ? rc : ERR_BUSY);
+}
+
+static void give(struct pull *p, const struct crop *crop)
+{
+    if (!admission_allows_still(p->f->admission, p->request)) {
+        end(p);
+        return;
+    }
+    metric_add(&p->f->counters->pull_messages, crop->count);
+    metric_add(&p->f->counters->pull_bytes, crop->body->len);
+    flows_on_get(p->pulling->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});
+    pulls_on_answer(p->pulling->pulls, queue_of(p), crop->next);
+    answer(p, PULL_FOUND, "FOUND", crop->next, p->bounds, buf_ref(crop->body));
+}
+
+static void on_harvested(void *arg, const struct crop *crop)
+{
+    struct pull *p = arg;
+    note_crop(p, crop);
+    p->position = crop->position;
+    if (crop->count == 0)
+        p->offset = (int64_t)crop->next;
+    if (p->f->stopped)
+        give_back(p);
+    else if (crop->err == ERR_CLOSED)
+        end(p);
+    else if (crop->count > 0)
+        give(p, crop);
+    else if (crop->err == 0)
+        none_passed(p);
+    else if (crop->err == ERR_BUSY && p->may_wait)
+        wait_for_capacity(p, crop->what);
+    else if (crop->err != ERR_AGAIN)
+        fail(p, crop->what, crop->err);
+    else
+        load_rows(p, p->queue_id, crop->next);
+}
+
+static void harvest(struct pull *p, struct bounds b, uint64_t until)
+{
+    p->bounds = b;
+    struct harvest_order order = {.group = p->group,
+                                  .topic = p->topic,
+                                  .filter = p->filter,
+                                  .topic_uid = p->topic_uid,
+                                  .queue_id = p->queue_id,
+                                  .from = (uint64_t)p->offset,
+                                  .end = until,
+                                  .count_max = p->count_max,
+                                  .handle = p->held.handle,
+                                  .client = pending_client(p->request),
+                                  .pull_bytes = p->held.bytes,
+                                  .skips_acknowledged = p->is_shared,
+                                  .done = on_harvested,
+                                  .arg = p};
+    harvest_start(p->f, p->pulling->group_progress, &order);
+}
+
+static void look(struct pull *p, struct bounds b)
+{
+    struct offset_name q = name_of(p);
+    struct row_name row;
+    uint64_t until = b.max;
+    /* A follower may not have applied the lock that shows an orderly consumer. */
+    int rc = p->request->on_follower
+                 ? precedence_limit_ordered(p->pulling->group_progress, &q, (uint64_t)p->offset, &until, &row)
+                 : precedence_limit(p->pulling->group_progress, &q, (uint64_t)p->offset, &until, &row);
+    if (rc != 0) {
+        load_rows(p, row.queue_id, row.offset);
+    } else if (until > (uint64_t)p->offset) {
+        harvest(p, b, until);
+    } else if (p->request->on_follower) {
+        give_back(p);
+    } else {
+        note_held_back(p);
+        p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + PRECEDENCE_WAIT_MS);
+        nothing(p, PULL_NOTHING_NEW, "OLDER_QUEUE_FIRST", b);
+    }
+}
+
+/* ---- the group's place ---- */
+
+static void on_placed(void *arg, int err, const struct state_result *refused)
+{
+    struct pull *p = arg;
+    if (err == ERR_NOT_LEADER || err == ERR_LOST) {
+        give_back(p);
+    } else if (gate_reply_if_failed(&p->request->reply, err, refused)) {
+        end(p);
+    } else {
+        p->placed = true;
+        run(p);
+    }
+}
+
+/* Where a group begins to read a queue is in the log before it gets the first message. Otherwise: consumer A gets
+ * messages 5 to 9 and dies before it commits an offset. B takes the queue over and is told that the group has none, so
+ * B begins at the end of the queue, and nobody ever handles 5 to 9. */
+static void place(struct pull *p)
+{
+    uint64_t known;
+    p->placed = gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &known) == 0 ||
+                standby_is_on(p->f->settings, p->f->state);
+    if (p->placed)
+        run(p);
+    else if (gather_commit(p->pulling->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset,
+                           on_placed, p) != 0)
+        fail(p, "the group's place on this queue cannot be stored", ERR_BUSY);
+}
+
+/* ---- begin, and begin again ---- */
+
+/* The offset belongs to an earlier topic of this name. Go on where the group is known to be on the new one, or at its
+ * first message. RocketMQ says "at the end": nobody would handle what came before this consumer noticed. */
+static uint64_t new_offset(const struct pull *p, struct bounds b)
+{
+    uint64_t known;
+    bool is_known = gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &known) == 0;
+    return is_known && !p->is_browsing && known <= b.max ? known : b.min;
+}
+
+/* The log has forgotten what the consumer asks for: it goes on where the queue begins now. */
+static void too_late(struct pull *p, struct bounds b)
+{
+    metric_add(&p->f->counters->pulls_too_late, 1);
+    LOG_WARN_EVERY(10000, "a consumer skips forgotten messages",
+                   "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
+                   (long long)p->offset, (unsigned long long)b.min);
+    answer(p, PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", b.min, b, NULL);
+}
+
+/* True: the pull was answered, because its consumer has not noticed that an operator has reset the offset. */
+static bool turned_away(struct pull *p, struct bounds b)
+{
+    struct offset_name q = name_of(p);
+    uint64_t offset = (uint64_t)p->offset;
+    if (p->request->logical.is_set && guard_awaits_earlier_pieces(p->pulling->guard, &q, NULL)) {
+        give_back(p);
+        return true;
+    }
+    enum guard_verdict verdict = guard_pull(p->pulling->guard, &q, b.min, &offset, &p->reset);
+    if (verdict == GUARD_MOVE) {
+        answer(p, PULL_OFFSET_MOVED, "OFFSET_RESET", offset, b, NULL);
+    } else if (verdict == GUARD_WAIT) {
+        reply_code(&p->request->reply, RC_SYSTEM_BUSY, "the offset was reset to %llu",
+                   (unsigned long long)offset);
+        end(p);
+    }
+    return verdict != GUARD_PASS;
+}
+
+/* Returns true if the pull was answered or waits, because its offset may be that of an earlier history. */
+static bool was_rewound(struct pull *p, struct bounds b)
+{
+    struct offset_name q = name_of(p);
+    struct rewind_reader reader;
+    if (!rewind_find_reader(p->f, p->pulling->gather, p->request, &q, &reader))
+        return false;
+    uint64_t offset = (uint64_t)p->offset;
+    if (reader.safe.low < reader.safe.high && offset > reader.safe.low &&
+        !rewind_is_confirmed(p->pulling->rewind, &reader, offset)) {
+        load_rows(p, p->queue_id, reader.row_to_load);
+        return true;
+    }
+    uint64_t back_to;
+    enum rewind_verdict verdict = rewind_judge_pull(
+        p->pulling->rewind, &reader,
+        (struct rewind_pull){offset, b.max, p->is_shared || p->commits, p->obeys, p->can_seek, p->prefetches},
+        &back_to);
+    if (verdict == REWIND_WAIT) {
+        p->held.until_ms = MIN(p->held.until_ms, loop_now_ms(p->f->loop) + REWIND_WAIT_MS);
+        nothing(p, PULL_NOTHING_NEW, REWIND_REASON, b);
+    } else if (verdict == REWIND_BACK) {
+        /* A member that takes its queue anew drops the messages that it has not finished. */
+        bool takes_anew = p->rewind_status == PULL_OFFSET_MOVED && (p->is_shared || p->commits);
+        answer(p, p->rewind_status, REWIND_REASON, MAX(takes_anew ? new_offset(p, b) : back_to, b.min), b,
+               NULL);
+    }
+    return verdict != REWIND_PASS;
+}
+
+static bool only_leader_can_judge(const struct pull *p)
+{
+    struct rewind_reader reader;
+    struct offset_name q = name_of(p);
+    if (p->filter && p->is_shared && passed_over_is_possible(p->pulling->group_progress, p->group, p->topic))
+        return true;
+    return guard_is_on(p->pulling->guard, &q) ||
+           (rewind_find_reader(p->f, p->pulling->gather, p->request, &q, &reader) &&
+            !rewind_is_confirmed(p->pulling->rewind, &reader, (uint64_t)p->offset));
+}
+
+/* One that replays its log, after a repair for example, may be at an earlier topic of this name. The consumer would
+ * get that one's messages, and pass over as many of its own. A new leader may announce an old commit index, so
+ * `replaying` can end before a deletion is applied again. */
+static bool follower_has_messages(const struct pull *p, struct bounds *b)
+{
+    uint64_t known;
+    struct dl_node_status status;
+    dl_node_status(p->f->node, &status);
+    return !status.replaying && !state_is_behind_deletion(p->f->state) && !only_leader_can_judge(p) &&
+           state_queue_bounds(p->f->state, p->topic, p->queue_id, &b->min, &b->max) == 0 &&
+           p->offset >= (int64_t)b->min && p->offset < (int64_t)b->max &&
+           (p->placed || state_offset(p->f->state, p->group, p->topic, p->queue_id, &known) == 0);
+}
+
+static void run(struct pull *p)
+{
+    bool same = is_same_topic(p);
+    struct bounds b;
+    const struct drain *drain = state_drain_of(p->f->state, p->group, p->topic_uid);
+    if (p->request->on_follower && same && !drain && follower_has_messages(p, &b)) {
+        look(p, b);
+    } else if (p->request->on_follower || !gate_can_read(p->f->gate)) {
+        give_back(p);
+    } else if (state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0) {
+        reply_code(&p->request->reply, RC_TOPIC_NOT_EXIST, "topic %s has gone", p->topic.p);
+        end(p);
+    } else if (drain) {
+        reply_code(&p->request->reply, RC_NO_PERMISSION, "topic %s is relayed into %s for group %s",
+                   p->topic.p, drain->target, p->group.p);
+        end(p);
+    } else if (p->offset >= 0 && was_rewound(p, b)) {
+        return;
+    } else if (b.max == 0 && p->offset != 0) {
+        answer(p, PULL_OFFSET_MOVED, "NO_MESSAGE_IN_QUEUE", 0, b, NULL);
+    } else if (p->offset < 0 && new_offset(p, b) > b.min) {
+        /* An orderly Java 4 consumer whose offset query has timed out. It would commit whatever it is told. */
+        answer(p, PULL_OFFSET_MOVED, "OFFSET_TOO_SMALL", new_offset(p, b), b, NULL);
+    } else if (p->offset < (int64_t)b.min) {
+        too_late(p, b);
+    } else if (!same && p->offset == 0) {
+        give_back(p); /* 0 is right for the new topic, too: as if the pull had just come */
+    } else if (!same || p->offset > (int64_t)b.max) {
+        answer(p, PULL_OFFSET_MOVED, "OFFSET_OVERFLOW_BADLY", new_offset(p, b), b, NULL);
+    } else if (!p->is_browsing && turned_away(p, b)) {
+        return;
+    } else if (!p->placed) {
+        place(p);
+    } else if (p->offset == (int64_t)b.max) {
+        nothing(p, PULL_NOTHING_NEW, "OFFSET_OVERFLOW_ONE", b);
+    } else {
+        look(p, b);
+    }
+}
+
+/* The C++ client and ali-ons take any failure of their offset query for "no offset", and then start at one end of the
+ * queue. The query may never have reached a broker, so the guess is corrected at the pull. Returns true if the consumer
+ * was sent to the group's committed offset. */
+static bool guess_was_corrected(struct pull *p)
+{
+    char client[CLIENT_ID_MAX + 1];
+    uint64_t committed;
+    struct bounds b;
+    if (gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &committed) != 0 ||
+        state_queue_bounds(p->f->state, p->topic, p->queue_id, &b.min, &b.max) != 0)
+        return false;
+    uint64_t start = MAX(new_offset(p, b), b.min);
+    clients_name(p->f->clients, p->request, client);
+    if (p->offset == (int64_t)start ||
+        pulls_is_expected(p->pulling->pulls, queue_of(p), client, (uint64_t)p->offset))
+        return false;
+    LOG_WARN_EVERY(10000, "a consumer has missed its group's offset, and is sent there",
+                   "group=%s topic=%s queue=%u from=%lld to=%llu", p->group.p, p->topic.p, p->queue_id,
+                   (long long)p->offset, (unsigned long long)start);
+    answer(p, PULL_OFFSET_MOVED, "OFFSET_RESET", start, b, NULL);
+    return true;
+}
+
+static struct str copy_name(char *to, struct str name)
+{
+    memcpy(to, name.p, name.len);
+    return (struct str){to, name.len}; /* a NUL follows: the memory was zeroed */
+}
+
+static uint32_t hold_ms(const struct settings *s, int64_t asked_ms)
+{
+    int64_t ms = s->long_polling ? asked_ms : MIN(asked_ms, s->short_polling_ms);
+    return ms <= 0 ? 0 : (uint32_t)MIN(ms, HOLD_LONGEST_MS);
+}
+
+void pull_serve(const struct pulling *pulling, const struct request *req, const struct pull_order *o,
+                const struct pull_subscription *sub)
+{
+    const struct front *f = req->context;
+    uint32_t count_max = MIN(o->count_max, (uint32_t)f->settings->pull_count_max);
+    uint32_t wait_ms = hold_ms(f->settings, o->hold_ms);
+    size_t size = sizeof(struct pull) + o->topic.len + o->group.len + o->zone.len + 3;
+    struct pull *p = mem_new(1, size);
+    metric_add(&f->counters->pulls, 1);
+    p->f = f;
+    p->pulling = pulling;
+    p->obeys = rewind_obeys(req, o);
+    p->prefetches = o->rebalances;
+    p->can_seek = o->rebalances || !p->obeys;
+    p->rewind_status = rewind_status(req, o, sub->shared);
+    p->commits = o->commits;
+    p->is_browsing = o->is_browsing;
+    p->request = gate_keep(req);
+    p->request->repeated = true; /* its consumer's offset was committed: not again if it starts over */
+    p->done = o->done;
+    p->filter = sub->filter;
+    p->edition = sub->edition;
+    p->subscription_version = o->subscription_version;
+    p->offset = o->offset;
+    const struct topic *topic = state_topic(f->state, o->topic);
+    rewind_on_pull(pulling->rewind, p->request, o->group, topic);
+    p->topic_uid = topic->uid;
+    p->queue_id = (uint32_t)o->queue_id;
+    p->count_max = MIN(count_max, HARVEST_ROWS_MAX);
+    p->may_wait = wait_ms > 0;
+    p->may_lack_offset = o->may_lack_offset;
+    p->placed = !sub->shared;
+    p->is_shared = sub->shared;
+    p->topic = copy_name(p->names, o->topic);
+    p->group = copy_name(p->names + o->topic.len + 1, o->group);
+    if (o->zone.len > 0)
+        p->zone = copy_name(p->names + o->topic.len + o->group.len + 2, o->zone);
+    p->held = (struct held){.wake = on_wake,
+                            .until_ms = loop_now_ms(f->loop) + wait_ms,
+                            .handle = p->request->handle,
+                            .bytes = size + filter_size(p->filter) + p->request->frame_len};
+    if (o->lacks_offset && guess_was_corrected(p))
+        return;
+    note_pull(p);
+    run(p);
+}

@@ -1,0 +1,120 @@
+/* stuck.c - see stuck.h. */
+#include "broker/messaging/consume/stuck.h"
+
+#include "broker/messaging/consume/lag.h"
+#include "broker/messaging/consume/pop_progress.h"
+#include "broker/messaging/consume/retired.h"
+#include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/request/gate.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/runtime/pieces.h"
+
+#define ROUNDS       6u /* in queueStuckMs */
+#define LOG_EVERY_MS 60000u
+
+struct stuck {
+    const struct front *f;
+    const struct group_progress *group_progress;
+    uint64_t begun_ms, count; /* of the last round */
+    /* The round under way. */
+    uint64_t span_ms; /* Since the round before. */
+    struct piecework work;
+    struct walk groups, subscriptions;
+    char group[GROUP_NAME_MAX + 1]; /* whose subscriptions are walked; "": none */
+    uint32_t queue_id;              /* of the next of them */
+    uint64_t found;
+};
+
+static void look_at_queue(struct stuck *s, const struct topic *t, uint32_t queue_id)
+{
+    struct lag lag = lag_of(s->group_progress, str_of(s->group), t, queue_id);
+    if (lag.place.pop)
+        pop_progress_sample(s->group_progress, str_of(s->group), t, &lag.place, s->span_ms);
+    if (!lag_is_stuck(s->f, &lag))
+        return;
+    s->found++;
+    LOG_WARN_EVERY(LOG_EVERY_MS, "a queue is stuck, see mqadmin stuckQueues",
+                   "group=%s topic=%s queue=%u offset=%llu client=%s", s->group, t->name, queue_id,
+                   (unsigned long long)lag.place.offset, lag.client ? lag.client : "unknown");
+}
+
+static void look_at_topic(struct stuck *s, const struct subscription *wanted)
+{
+    const struct topic *t = state_topic(s->f->state, str_of(wanted->topic));
+    uint32_t count = t ? retired_queues_to_count(s->f->state, str_of(s->group), t) : 0;
+    for (uint32_t i = 0; i < LAG_QUEUES_AT_ONCE && s->queue_id < count; i++)
+        look_at_queue(s, t, s->queue_id++);
+    if (s->queue_id >= count) {
+        (void)walk_next(&s->subscriptions);
+        s->queue_id = 0;
+    }
+}
+
+static void end_group(struct stuck *s)
+{
+    if (s->group[0])
+        walk_end(&s->subscriptions);
+    s->group[0] = '\0';
+    s->queue_id = 0;
+}
+
+static void end_round(void *arg)
+{
+    struct stuck *s = arg;
+    end_group(s);
+    walk_end(&s->groups);
+    s->count = s->found;
+}
+
+static bool next_piece(void *arg)
+{
+    struct stuck *s = arg;
+    if (s->group[0] && walk_peek(&s->subscriptions)) {
+        look_at_topic(s, walk_peek(&s->subscriptions));
+        return true;
+    }
+    const struct client_group *g = walk_next(&s->groups);
+    if (!g) {
+        end_round(s);
+        return false;
+    }
+    end_group(s);
+    memcpy(s->group, g->name, sizeof s->group);
+    clients_walk_subscriptions(s->f->clients, g, &s->subscriptions);
+    return true;
+}
+
+void stuck_look(struct stuck *s)
+{
+    const struct front *f = s->f;
+    uint64_t now_ms = loop_now_ms(f->loop);
+    if (!gate_role(f->gate)->serving) {
+        s->count = 0;
+    } else if (!s->work.waits && now_ms - s->begun_ms >= (uint64_t)f->settings->stuck_after_ms / ROUNDS) {
+        s->span_ms = now_ms - s->begun_ms;
+        s->begun_ms = now_ms;
+        s->found = 0;
+        clients_walk_groups(f->clients, CLIENT_CONSUMER, &s->groups);
+        pieces_start(f->pieces, &s->work);
+    }
+}
+
+uint64_t stuck_count(const struct stuck *s)
+{
+    return s->count;
+}
+
+struct stuck *stuck_new(const struct front *f, const struct group_progress *group_progress)
+{
+    struct stuck *s = mem_new(1, sizeof *s);
+    s->f = f;
+    s->group_progress = group_progress;
+    s->work = (struct piecework){.next = next_piece, .drop = end_round, .arg = s};
+    return s;
+}
+
+void stuck_free(struct stuck *s)
+{
+    free(s);
+}

@@ -1,0 +1,22 @@
+/*
+ * stuck.h - the leader looks for stuck queues, counts them for monitoring, and names one in its log.
+ *
+ * A queue is stuck for a group when a message has waited in it for queueStuckMs, while the group was online and its
+ * offset did not move. Only subscriptions of groups that are online are looked at, in pieces. Loop thread.
+ */
+#ifndef BROKER_FRONT_STUCK_H
+#define BROKER_FRONT_STUCK_H
+
+#include "broker/pipeline/context/context.h"
+
+struct group_progress;
+
+struct stuck *stuck_new(const struct front *f, const struct group_progress *group_progress);
+void stuck_free(struct stuck *s); /* after pieces_release */
+
+/* Once a second: begins a round when one is due. */
+void stuck_look(struct stuck *s);
+/* Pairs of group and queue that the last round has found. */
+uint64_t stuck_count(const struct stuck *s);
+
+#endif

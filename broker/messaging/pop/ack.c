@@ -1,0 +1,312 @@
+/*
+ * ack.c - see ack.h.
+ *
+ * A consumer has only handles of applied entries, and a handle never becomes valid again. So a handle that the lease
+ * table refuses is refused at once, and only the others need an entry.
+ */
+#include "broker/messaging/pop/ack.h"
+
+#include <sys/param.h>
+
+#include "broker/messaging/pop/dead_letter.h"
+#include "broker/messaging/pop/policy.h"
+#include "broker/pipeline/replica/level.h"
+#include "broker/pipeline/request/gate.h"
+#include "broker/state/migration/migration.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+
+/* One request of ack_messages or ack_dead_letter. */
+struct ack {
+    struct pending *request;
+    struct pops *pops;
+    ack_fn done;
+    uint32_t count, undecided_runs;
+    bool starts_over, is_refused;
+    struct ack_result results[];
+};
+
+/* Consecutive offsets of one pop, which are one step. */
+struct run {
+    struct ack *ack;
+    uint32_t first, count;
+};
+
+struct change {
+    struct pending *request;
+    struct pops *pops;
+    struct pop_handle handle;
+    void (*done)(struct pending *p, enum handle_verdict verdict, const struct pop_handle *handle);
+    struct dispatcher *renews_in; /* It is NULL unless the handle is kept. */
+};
+
+/* The queue of the last handle, so that a batch looks it up once. */
+struct lookup {
+    const struct pop_batch_ack *of;
+    const struct topic *topic;
+    const struct lease_queue *leases;
+    uint64_t cursor;
+};
+
+static bool is_same_queue(const struct pop_batch_ack *a, const struct pop_batch_ack *b)
+{
+    return a->handle.queue_id == b->handle.queue_id && str_eq(a->topic, b->topic) &&
+           str_eq(a->group, b->group);
+}
+
+static void look_up(const struct front *f, const struct pop_batch_ack *message, struct lookup *queue)
+{
+    uint32_t id = message->handle.queue_id;
+    *queue = (struct lookup){.of = message, .topic = state_topic(f->state, message->topic)};
+    if (!queue->topic || id >= queue->topic->queue_count || !group_name_ok(message->group))
+        return;
+    queue->leases = state_lease_queue(f->state, message->group, queue->topic, id);
+    if (!state_lease_cursor(f->state, message->group, queue->topic, id, &queue->cursor))
+        queue->cursor = 0;
+}
+
+/* Sets *lease if the handle names an open lease. An accepted handle without one was acknowledged before. */
+static enum handle_verdict judge(const struct front *f, const struct pop_batch_ack *message,
+                                 struct lookup *queue, const struct lease **lease)
+{
+    const struct pop_handle *handle = &message->handle;
+    *lease = NULL;
+    if (handle->broker.len > 0 && !str_is(handle->broker, f->settings->broker_name))
+        return HANDLE_OTHER_BROKER;
+    /* RocketMQ gave it out for a copy in its retry topic. Here that offset belongs to another message. */
+    if (handle->of_retry_topic && !str_starts(message->topic, RETRY_PREFIX) &&
+        state_migration(f->state)->phase != MIGRATION_NONE)
+        return HANDLE_NEVER_GIVEN;
+    if (!queue->of || !is_same_queue(queue->of, message))
+        look_up(f, message, queue);
+    if (!queue->topic)
+        return HANDLE_NO_TOPIC;
+    if (handle->queue_id >= queue->topic->queue_count)
+        return HANDLE_NO_QUEUE;
+    /* Deferred FIFO messages have the pop time 0, and nobody has a handle for them. */
+    if (handle->offset >= queue->cursor || handle->pop_time_ms == 0)
+        return HANDLE_NEVER_GIVEN;
+    const struct lease *open = state_lease(queue->leases, handle->offset);
+    if (open && open->pop_ms != handle->pop_time_ms)
+        return HANDLE_STALE;
+    *lease = open;
+    return HANDLE_ACCEPTED;
+}
+
+/* Returns false if the request was refused. */
+static bool may_begin(const struct request *req, size_t bytes)
+{
+    const struct front *f = req->context;
+    if (!level_require(req, LEVEL_POP, "POP"))
+        return false;
+    if (!gate_is_full(f->gate, req->frame.len + bytes))
+        return true;
+    gate_refuse_full(req->kept);
+    return false;
+}
+
+/* The entry was surely not stored, and the request may be repeated. */
+static bool is_lost(const struct pending *p, int err)
+{
+    const struct front *f = p->context;
+    return (err == ERR_NOT_LEADER || err == ERR_LOST) && loop_now_ms(f->loop) < p->deadline_ms;
+}
+
+/* ---- acks ---- */
+
+static struct ack *ack_new(struct pops *pops, const struct request *req, uint32_t count, ack_fn done)
+{
+    struct ack *ack = mem_new(1, sizeof *ack + count * sizeof ack->results[0]);
+    ack->request = gate_keep(req);
+    ack->pops = pops;
+    ack->done = done;
+    ack->count = count;
+    ack->undecided_runs = 1; /* The caller holds this one until it has queued all others. */
+    return ack;
+}
+
+static void end_run(struct ack *ack)
+{
+    if (--ack->undecided_runs > 0)
+        return;
+    if (ack->starts_over && !ack->is_refused) {
+        gate_again(ack->request);
+    } else {
+        if (!ack->is_refused)
+            ack->done(ack->request, ack->results, ack->count);
+        gate_end(ack->request);
+    }
+    free(ack);
+}
+
+/* A step has one outcome for all its messages. If it failed in part, those that still have a lease were refused. */
+static void judge_run(const struct run *run, const struct steps_result *result)
+{
+    const struct front *f = run->ack->request->context;
+    const struct topic *t = state_topic_by_uid(f->state, result->topic_uid);
+    struct ack_result *results = &run->ack->results[run->first];
+    dispatcher_wake(dispatcher_find(run->ack->pops, result->group, result->topic_uid));
+    if (result->outcomes[0] == LEASE_DONE || result->outcomes[0] == LEASE_GONE)
+        return;
+    uint64_t cursor = 0;
+    bool has_cursor = t && state_lease_cursor(f->state, result->group, t, results->queue_id, &cursor);
+    const struct lease_queue *leases =
+        t ? state_lease_queue(f->state, result->group, t, results->queue_id) : NULL;
+    for (uint32_t i = 0; i < run->count; i++)
+        if (!has_cursor || results[i].offset >= cursor || state_lease(leases, results[i].offset))
+            results[i].verdict = HANDLE_STALE;
+}
+
+static void on_run_decided(void *arg, const struct steps_result *result)
+{
+    struct run *run = arg;
+    struct ack *ack = run->ack;
+    if (result->outcomes)
+        judge_run(run, result);
+    else if (is_lost(ack->request, result->err))
+        ack->starts_over = true;
+    else if (!ack->is_refused)
+        ack->is_refused = gate_reply_if_failed(&ack->request->reply, result->err, result->apply);
+    free(run);
+    end_run(ack);
+}
+
+static struct run *run_new(struct ack *ack, uint32_t first, uint32_t count)
+{
+    ack->undecided_runs++;
+    return mem_copy(&(struct run){ack, first, count}, sizeof(struct run));
+}
+
+/* Queues the step for the `count` messages before `end`, if there are any. */
+static void queue_run(struct ack *ack, const struct pop_batch_ack *acks, uint32_t end, uint32_t count)
+{
+    if (count == 0)
+        return;
+    const struct front *f = ack->request->context;
+    const struct pop_batch_ack *first = &acks[end - count];
+    struct lease_step step = {.kind = LEASE_ACK,
+                              .queue_id = first->handle.queue_id,
+                              .offset = first->handle.offset,
+                              .count = count,
+                              .pop_ms = first->handle.pop_time_ms};
+    steps_add(ack->pops->steps, first->group, state_topic(f->state, first->topic)->uid, &step, 1,
+              on_run_decided, run_new(ack, end - count, count));
+}
+
+static bool follows(const struct pop_batch_ack *a, const struct pop_batch_ack *b)
+{
+    return b->handle.offset == a->handle.offset + 1 && b->handle.pop_time_ms == a->handle.pop_time_ms &&
+           is_same_queue(a, b);
+}
+
+void ack_messages(struct pops *pops, struct request *req, const struct pop_batch_ack *acks, uint32_t count,
+                  ack_fn done)
+{
+    if (!may_begin(req, count * sizeof(struct ack_result)))
+        return;
+    struct ack *ack = ack_new(pops, req, count, done);
+    struct lookup queue = {0};
+    uint32_t run_count = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct lease *lease;
+        ack->results[i] = (struct ack_result){acks[i].handle.offset, acks[i].handle.queue_id,
+                                              judge(req->context, &acks[i], &queue, &lease)};
+        if (run_count > 0 && (!lease || !follows(&acks[i - 1], &acks[i]))) {
+            queue_run(ack, acks, i, run_count);
+            run_count = 0;
+        }
+        run_count += lease != NULL;
+    }
+    queue_run(ack, acks, count, run_count);
+    end_run(ack);
+}
+
+void ack_dead_letter(struct pops *pops, struct request *req, const struct pop_batch_ack *message, ack_fn done)
+{
+    const struct front *f = req->context;
+    if (!may_begin(req, 0))
+        return;
+    struct ack *ack = ack_new(pops, req, 1, done);
+    struct lookup queue = {0};
+    const struct lease *lease;
+    ack->results[0] = (struct ack_result){message->handle.offset, message->handle.queue_id,
+                                          judge(f, message, &queue, &lease)};
+    if (lease) {
+        struct run *run = run_new(ack, 0, 1);
+        struct dispatcher *d = dispatcher_get(pops, message->group, queue.topic);
+        if (dead_letter_start(d, message->handle.queue_id, lease, on_run_decided, run) != 0) {
+            reply_code(&req->reply, RC_SYSTEM_BUSY,
+                       "%u messages are being moved to dead-letter queues already", DEAD_LETTERS_MAX);
+            ack->is_refused = true;
+            ack->undecided_runs--;
+            free(run);
+        }
+    }
+    end_run(ack);
+}
+
+/* ---- changes ---- */
+
+static void on_changed(void *arg, const struct steps_result *result)
+{
+    struct change *change = arg;
+    struct pending *p = change->request;
+    if (change->renews_in) {
+        claims_remove_renewal(&change->renews_in->claims, change->handle.queue_id, change->handle.offset);
+        change->renews_in->users--;
+    }
+    if (is_lost(p, result->err)) {
+        gate_again(p);
+    } else {
+        if (!gate_reply_if_failed(&p->reply, result->err, result->apply))
+            change->done(p, result->outcomes[0] == LEASE_DONE ? HANDLE_ACCEPTED : HANDLE_STALE,
+                         &change->handle);
+        dispatcher_wake(dispatcher_find(change->pops, result->group, result->topic_uid));
+        gate_end(p);
+    }
+    free(change);
+}
+
+void ack_change_invisible(struct pops *pops, struct request *req, const struct change_request *request)
+{
+    const struct front *f = req->context;
+    const struct pop_batch_ack *message = &request->message;
+    if (!request->backs_off && (request->invisible_ms < 0 || request->invisible_ms > POP_INVISIBLE_MAX_MS)) {
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "invisibleTime is %lld, and must be from 0 to %u ms",
+                   (long long)request->invisible_ms, POP_INVISIBLE_MAX_MS);
+        return;
+    }
+    if (!may_begin(req, 0))
+        return;
+    struct lookup queue = {0};
+    const struct lease *lease;
+    enum handle_verdict verdict = judge(f, message, &queue, &lease);
+    if (!lease) {
+        request->done(req->kept, verdict == HANDLE_ACCEPTED ? HANDLE_STALE : verdict, &message->handle);
+        return;
+    }
+    struct lease_step step = {
+        .kind = request->suspends ? LEASE_RELEASE : LEASE_CHANGE,
+        .queue_id = message->handle.queue_id,
+        .offset = lease->offset,
+        .count = 1,
+        .pop_ms = lease->pop_ms,
+        .new_pop_ms = request->keeps_handle ? 0 : MAX(clock_wall_ms(), lease->pop_ms + 1),
+        .invisible_ms = request->backs_off
+                            ? policy_retry_delay_ms(state_group(f->state, message->group), lease->attempt)
+                            : (uint32_t)request->invisible_ms};
+    struct change *change = mem_new(1, sizeof *change);
+    *change = (struct change){
+        .request = gate_keep(req), .pops = pops, .handle = message->handle, .done = request->done};
+    if (request->keeps_handle) {
+        change->renews_in = dispatcher_get(pops, message->group, queue.topic);
+        change->renews_in->users++;
+        claims_add_renewal(&change->renews_in->claims, step.queue_id, step.offset);
+    }
+    change->handle.broker = STR("");
+    change->handle.pop_time_ms = MAX(step.pop_ms, step.new_pop_ms);
+    change->handle.invisible_ms = step.invisible_ms;
+    step.invisible_ms += step.invisible_ms > 0 ? STEPS_GRACE_MS : 0;
+    steps_add(pops->steps, message->group, queue.topic->uid, &step, 1, on_changed, change);
+}

@@ -1,0 +1,251 @@
+/* dispatcher.c - the table of dispatchers, and the places of their pops; see dispatcher.h. */
+#include "broker/messaging/pop/dispatcher.h"
+
+#include "broker/pipeline/filter/filter.h"
+#include "broker/pipeline/request/gate.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+
+#define PAUSE_MS 10u
+/* No message arrives in this queue, so the hold wakes a pop only for its deadline, its client or the leader's end. */
+#define HOLD_QUEUE UINT32_MAX
+
+struct topic_dispatchers {
+    uint32_t topic_uid;
+    struct dispatcher *by_group;
+    UT_hash_handle hh;
+};
+
+static struct topic_dispatchers *find_topic(const struct pops *pops, uint32_t topic_uid)
+{
+    struct topic_dispatchers *found;
+    HASH_FIND(hh, pops->topics, &topic_uid, sizeof topic_uid, found);
+    return found;
+}
+
+struct dispatcher *dispatcher_find(const struct pops *pops, struct str group, uint32_t topic_uid)
+{
+    const struct topic_dispatchers *siblings = find_topic(pops, topic_uid);
+    struct dispatcher *d = NULL;
+    if (siblings)
+        HASH_FIND(hh, siblings->by_group, group.p, group.len, d);
+    return d;
+}
+
+void dispatcher_free(struct dispatcher *d)
+{
+    struct topic_dispatchers *siblings = d->siblings;
+    ENSURE(d->users == 0);
+    if (d->is_ready)
+        TAILQ_REMOVE(&d->pops->ready, d, ready_link);
+    HASH_DEL(siblings->by_group, d);
+    if (!siblings->by_group) {
+        HASH_DEL(d->pops->topics, siblings);
+        free(siblings);
+    }
+    filter_set_expire(&d->filters.set, UINT64_MAX, &d->pops->filter_bytes);
+    claims_release(&d->claims);
+    timer_release(&d->timer);
+    free(d);
+}
+
+static void on_timer(void *arg)
+{
+    struct dispatcher *d = arg;
+    group_filters_check(&d->filters, loop_now_ms(d->pops->f->loop));
+    if (d->users == 0 && d->filters.set.count == 0 && d->filters.saves == 0) {
+        dispatcher_free(d);
+        return;
+    }
+    d->is_paused = d->is_backing_off = false;
+    timer_start(&d->timer, POP_RECHECK_MS);
+    dispatcher_wake(d);
+}
+
+struct dispatcher *dispatcher_get(struct pops *pops, struct str group, const struct topic *t)
+{
+    struct dispatcher *d = dispatcher_find(pops, group, t->uid);
+    if (d)
+        return d;
+    d = mem_new(1, sizeof *d + group.len + t->name_len + 2);
+    d->pops = pops;
+    d->group = (struct str){memcpy(d->names, group.p, group.len), group.len};
+    d->topic = (struct str){memcpy(d->names + group.len + 1, t->name, t->name_len), t->name_len};
+    d->topic_uid = t->uid;
+    d->filters = (struct group_filters){
+        .f = pops->f, .pops = pops, .group = d->group, .topic_uid = t->uid, .all_bytes = &pops->filter_bytes};
+    TAILQ_INIT(&d->arrived);
+    TAILQ_INIT(&d->waiting);
+    timer_init(&d->timer, pops->f->loop, on_timer, d);
+    timer_start(&d->timer, POP_RECHECK_MS);
+    d->siblings = find_topic(pops, t->uid);
+    if (!d->siblings) {
+        d->siblings = mem_new(1, sizeof *d->siblings);
+        d->siblings->topic_uid = t->uid;
+        HASH_ADD(hh, pops->topics, topic_uid, sizeof t->uid, d->siblings);
+    }
+    HASH_ADD_KEYPTR(hh, d->siblings->by_group, d->group.p, d->group.len, d);
+    return d;
+}
+
+void dispatchers_visit(struct pops *pops, void (*visit)(struct dispatcher *d))
+{
+    for (struct topic_dispatchers *topic = pops->topics, *next_topic; topic; topic = next_topic) {
+        next_topic = topic->hh.next;
+        for (struct dispatcher *d = topic->by_group, *next; d; d = next) {
+            next = d->hh.next;
+            visit(d);
+        }
+    }
+}
+
+const struct topic *dispatcher_topic(const struct dispatcher *d)
+{
+    return state_topic_by_uid(d->pops->f->state, d->topic_uid);
+}
+
+void dispatcher_schedule(struct dispatcher *d)
+{
+    struct pops *pops = d->pops;
+    if (d->is_ready)
+        return;
+    d->is_ready = true;
+    TAILQ_INSERT_TAIL(&pops->ready, d, ready_link);
+    if (!pops->is_scheduled)
+        timer_start(&pops->turn, 0);
+    pops->is_scheduled = true;
+}
+
+void dispatcher_wake(struct dispatcher *d)
+{
+    if (!d)
+        return;
+    d->has_news = true;
+    if (!TAILQ_EMPTY(&d->waiting) || !TAILQ_EMPTY(&d->arrived))
+        dispatcher_schedule(d);
+}
+
+void dispatcher_pause(struct dispatcher *d)
+{
+    if (!d->is_paused)
+        timer_start(&d->timer, PAUSE_MS);
+    d->is_paused = true;
+}
+
+void dispatcher_back_off(struct dispatcher *d, uint64_t filter_id)
+{
+    struct pop_list same = TAILQ_HEAD_INITIALIZER(same);
+    for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop; pop = next) {
+        next = TAILQ_NEXT(pop, link);
+        if (pop->filter_id == filter_id) {
+            TAILQ_REMOVE(&d->waiting, pop, link);
+            TAILQ_INSERT_TAIL(&same, pop, link);
+        }
+    }
+    TAILQ_CONCAT(&d->waiting, &same, link);
+    d->is_backing_off = true;
+    timer_start(&d->timer, PAUSE_MS);
+}
+
+void pops_on_arrival(struct pops *pops, uint32_t topic_uid)
+{
+    const struct topic_dispatchers *siblings = find_topic(pops, topic_uid);
+    for (struct dispatcher *d = siblings ? siblings->by_group : NULL; d; d = d->hh.next)
+        dispatcher_wake(d);
+}
+
+static void free_pop(struct pop *pop)
+{
+    struct dispatcher *d = pop->dispatcher;
+    d->users--;
+    d->pops->count--;
+    d->pops->bytes -= pop->held.bytes;
+    filter_free(pop->filter);
+    free(pop);
+}
+
+void dispatcher_end(struct pop *pop)
+{
+    gate_end(pop->request);
+    free_pop(pop);
+}
+
+void dispatcher_give_back(struct pop *pop)
+{
+    gate_again(pop->request);
+    free_pop(pop);
+}
+
+void dispatcher_answer(struct pop *pop, struct pop_result result)
+{
+    result.kind = pop->kind;
+    result.is_bulk = pop->is_bulk;
+    result.fifo = pop->fifo;
+    result.invisible_ms = pop->invisible_ms;
+    if (result.pop_time_ms == 0)
+        result.pop_time_ms = clock_wall_ms();
+    pop->done(pop->request, &result);
+    dispatcher_end(pop);
+}
+
+void dispatcher_enqueue(struct pop *pop)
+{
+    struct dispatcher *d = pop->dispatcher;
+    if (d->pops->f->stopped) {
+        dispatcher_give_back(pop);
+        return;
+    }
+    TAILQ_INSERT_TAIL(&d->arrived, pop, link);
+    dispatcher_schedule(d);
+}
+
+static void add_waiting(struct pop *pop)
+{
+    TAILQ_INSERT_TAIL(&pop->dispatcher->waiting, pop, link);
+    pop->dispatcher->waiting_in_class[pop_class(pop)]++;
+}
+
+static void remove_waiting(struct pop *pop)
+{
+    TAILQ_REMOVE(&pop->dispatcher->waiting, pop, link);
+    pop->dispatcher->waiting_in_class[pop_class(pop)]--;
+}
+
+static void on_hold_end(struct held *held, enum hold_end why)
+{
+    struct pop *pop = (struct pop *)held;
+    remove_waiting(pop);
+    if (why == HOLD_NOBODY_WAITS)
+        dispatcher_end(pop);
+    else if (why == HOLD_TIME_IS_UP)
+        dispatcher_answer(pop, (struct pop_result){.status = POP_NOTHING});
+    else
+        dispatcher_give_back(pop);
+}
+
+void dispatcher_park(struct pop *pop)
+{
+    struct dispatcher *d = pop->dispatcher;
+    const struct front *f = d->pops->f;
+    if (!gate_role(f->gate)->serving) {
+        dispatcher_give_back(pop);
+        return;
+    }
+    pop->held.wake = on_hold_end;
+    pop->has_waited = true;
+    bool may_wait = loop_now_ms(f->loop) < pop->held.until_ms;
+    int rc = may_wait ? hold_add(d->pops->hold, &pop->held, d->topic, HOLD_QUEUE) : ERR_TIMEOUT;
+    if (rc == 0)
+        add_waiting(pop);
+    else if (rc == ERR_CLOSED)
+        dispatcher_end(pop);
+    else
+        dispatcher_answer(pop,
+                          (struct pop_result){.status = rc == ERR_BUSY ? POP_TOO_MANY_WAIT : POP_NOTHING});
+}
+
+void dispatcher_unpark(struct pop *pop)
+{
+    remove_waiting(pop);
+    hold_remove(pop->dispatcher->pops->hold, &pop->held);
+}

@@ -1,0 +1,133 @@
+/*
+ * dispatcher.h - the leader's record of one group that pops one topic. It is private to this folder.
+ *
+ * A pop is in exactly one place: in `arrived`, in `waiting` (and then also in the hold), or in a round. A dispatcher
+ * builds one round at a time, while any number of its rounds wait for their commit. Only its filters are replicated:
+ * a new leader begins with no dispatchers. Loop thread.
+ */
+#ifndef BROKER_POP_DISPATCHER_H
+#define BROKER_POP_DISPATCHER_H
+
+#include "broker/messaging/consume/hold.h"
+#include "broker/messaging/pop/claims.h"
+#include "broker/messaging/pop/group_filters.h"
+#include "broker/messaging/pop/pop.h"
+#include "common/base/table.h"
+
+#define POPS_MAX 100000u /* It limits the pops that this replica holds. HOLD_MAX_BYTES limits their memory. */
+#define POP_RECHECK_MS \
+    1000u /* Resets and changed settings wake nobody, so waiting pops look again so often. */
+#define POP_ANY_QUEUE UINT32_MAX
+
+struct pop {
+    struct held held; /* It comes first, because hold.c gives it back. */
+    TAILQ_ENTRY(pop) link;
+    struct dispatcher *dispatcher;
+    struct pending *request;
+    void (*done)(struct pending *p, const struct pop_result *result);
+    struct filter *filter;
+    uint64_t filter_id; /* The filter's id in the dispatcher's set. */
+    enum pop_kind kind;
+    uint32_t queue_id; /* It may be POP_ANY_QUEUE. */
+    uint32_t count_max, invisible_ms, max_attempts;
+    uint32_t empty_rounds; /* It counts the committed rounds that gave it no message. */
+    uint64_t attempt_id;   /* See attempt_id.h. It is 0 if there is nothing to repeat. */
+    bool fifo, from_first, is_bulk;
+    bool leaves_order_open; /* The request does not say whether it is FIFO. */
+    bool has_waited;
+    bool was_woken; /* Its current round was begun because there seemed to be work. */
+};
+TAILQ_HEAD(pop_list, pop);
+
+/* In a given queue, the pops of one class all find work, or none does. */
+#define POP_CLASSES (2 * (POP_NOTIFY + 1))
+static inline uint32_t pop_class(const struct pop *pop)
+{
+    return 2 * (uint32_t)pop->kind + pop->fifo;
+}
+
+struct dispatcher {
+    struct pops *pops;
+    struct str group, topic; /* Both have a NUL behind them. */
+    uint32_t topic_uid;
+    struct pop_list arrived, waiting;
+    uint32_t waiting_in_class[POP_CLASSES];
+    struct claims claims;
+    struct group_filters filters; /* They keep it alive, too. */
+    uint32_t users;               /* Its pops, rounds and dead letters keep it alive. */
+    uint32_t late_loads;          /* So many loads from the archive have outlasted their rounds. */
+    uint32_t rotation;            /* The next round begins at this queue. */
+    uint64_t checked_ms;          /* It is the lease time at which the waiting pops last found nothing. */
+    bool has_news;                /* The waiting pops may find something. */
+    bool is_ready;                /* It is in pops.ready. */
+    bool is_paused;               /* It serves nobody until its timer fires. */
+    bool is_backing_off;          /* It serves only `arrived` until its timer fires. */
+    bool is_building;             /* A round waits for the disk or for an SQL filter. */
+    /* These are cached from policy.h, with the sum of the table versions that they were read from. */
+    bool is_ordered;
+    uint32_t priority_percent;
+    uint64_t policy_version;
+    struct timer timer;
+    struct topic_dispatchers *siblings;
+    TAILQ_ENTRY(dispatcher) ready_link;
+    UT_hash_handle hh;
+    char names[];
+};
+
+struct pops {
+    const struct front *f;
+    struct flows *flows;
+    struct pulls *pulls;
+    struct recent *recent;
+    struct hold *hold;
+    struct filters *filters;
+    struct rng *rng;
+    struct gather *gather;
+    const struct group_progress *group_progress;
+    struct reader_tracker *reader_tracker;
+    struct steps *steps;
+    struct topic_dispatchers *topics;
+    TAILQ_HEAD(, dispatcher) ready;
+    struct timer turn; /* It serves the ready dispatchers. */
+    bool is_scheduled;
+    bool reads_ahead; /* A round loads index blocks early. Only one may, to leave room for other loads. */
+    uint32_t count, dead_letters; /* These count the pops, and the dead letters that are being stored. */
+    uint64_t bytes, round_bytes;  /* These sum up the memory of pops, and of messages that await a commit. */
+    uint64_t filter_bytes;        /* See FILTER_SETS_BYTES_MAX. */
+};
+
+/* Returns the dispatcher, or NULL. */
+struct dispatcher *dispatcher_find(const struct pops *pops, struct str group, uint32_t topic_uid);
+/* Returns the dispatcher, which is made if need be. It frees itself some time after its last user has gone. */
+struct dispatcher *dispatcher_get(struct pops *pops, struct str group, const struct topic *t);
+/* Calls `visit` for every dispatcher. It may free the one that it gets. */
+void dispatchers_visit(struct pops *pops, void (*visit)(struct dispatcher *d));
+void dispatcher_free(struct dispatcher *d);
+/* Returns its topic, or NULL if that was deleted. */
+const struct topic *dispatcher_topic(const struct dispatcher *d);
+
+/* Has the dispatcher served soon. */
+void dispatcher_schedule(struct dispatcher *d);
+/* The same, and its waiting pops look again. `d` may be NULL. */
+void dispatcher_wake(struct dispatcher *d);
+/* Serves nobody for a moment, so that a lasting failure does not become a busy loop. */
+void dispatcher_pause(struct dispatcher *d);
+/* A woken pop with this filter has found nothing, and would be woken again at once. No waiting pop is woken for a
+ * moment, and then those with other filters go first. */
+void dispatcher_back_off(struct dispatcher *d, uint64_t filter_id);
+
+/* Puts a pop into `arrived`. */
+void dispatcher_enqueue(struct pop *pop);
+/* The pop has found nothing: it waits, or is answered if it cannot. */
+void dispatcher_park(struct pop *pop);
+/* Takes a pop out of `waiting`. */
+void dispatcher_unpark(struct pop *pop);
+
+/* Each of these frees a pop that is in no list. This one answers it; `result` needs no more than status and data. */
+void dispatcher_answer(struct pop *pop, struct pop_result result);
+/* The pop has been refused, or its client has gone. */
+void dispatcher_end(struct pop *pop);
+/* The pop starts over, here or at the next leader. */
+void dispatcher_give_back(struct pop *pop);
+
+#endif

@@ -1,0 +1,83 @@
+/*
+ * forwarded.c - a follower gives back the messages of a forwarded pop whose client has gone.
+ *
+ * The leader does not see that client's connection, and keeps its pop waiting. If a request here is lost, its message
+ * comes again after the invisible time.
+ */
+#include "broker/messaging/pop/pop.h"
+#include "broker/pipeline/request/gate.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/lite.h"
+#include "common/protocol/pop.h"
+
+#define LEADER_WAIT_MS 3000u /* It limits how long the leader may take for one request. */
+
+static void ignore_response(void *arg, int err, const uint8_t *frame, uint32_t len)
+{
+    (void)arg, (void)err, (void)frame, (void)len;
+}
+
+/* Returns false if the leader cannot be reached. */
+static bool tell_leader(const struct pending *p, const struct remoting_out *out)
+{
+    const struct front *f = p->context;
+    const struct gate_role *role = gate_role(f->gate);
+    struct buf *frame;
+    if (role->leader == DL_NOBODY || role->leader == f->self || remoting_encode(out, NULL, 0, &frame) != 0)
+        return false;
+    struct dl_relay relay = {.term = role->term,
+                             .client = p->client,
+                             .user = p->identity.user,
+                             .connection = p->handle.id,
+                             .left_ms = LEADER_WAIT_MS,
+                             .frame = buf_str(frame)};
+    int rc = f->transport->relay(f->transport->impl, role->leader, &relay, 2 * LEADER_WAIT_MS,
+                                 ignore_response, NULL);
+    buf_unref(frame);
+    return rc == 0;
+}
+
+static bool give_back(const struct pending *p, const struct remoting_cmd *request,
+                      const struct remoting_cmd *response, const struct message *m)
+{
+    const struct front *f = p->context;
+    struct pop_handle handle = {.broker = str_of(f->settings->broker_name),
+                                .queue_id = (uint32_t)m->queue_id,
+                                .offset = m->queue_offset,
+                                .pop_time_ms = (uint64_t)remoting_i64_or(response, "popTime", 0),
+                                .fifo = remoting_i64_or(response, "reviveQid", 0) == POP_FIFO_REVIVE_QID};
+    char text[POP_HANDLE_MAX];
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_JSON, CHANGE_MESSAGE_INVISIBLETIME, 0, false);
+    remoting_put_str(&out, "consumerGroup", remoting_str(request, "consumerGroup"));
+    remoting_put_str(&out, "topic", remoting_str(request, "topic"));
+    remoting_put_i64(&out, "queueId", m->queue_id);
+    remoting_put_i64(&out, "offset", (int64_t)m->queue_offset);
+    remoting_put_str(&out, "extraInfo", (struct str){text, pop_handle_format(&handle, text)});
+    remoting_put_i64(&out, "invisibleTime", 0);
+    remoting_put_bool(&out, FIELD_SUSPEND, true);
+    if (request->code == POP_LITE_MESSAGE)
+        remoting_put_str(&out, FIELD_LITE_TOPIC, message_property(m->properties, PROP_LITE_TOPIC));
+    return tell_leader(p, &out);
+}
+
+void pops_on_response_dropped(struct pending *p, struct str frame)
+{
+    const struct front *f = p->context;
+    if (f->stopped || (p->reply.code != POP_MESSAGE && p->reply.code != POP_LITE_MESSAGE))
+        return;
+    struct remoting_cmd request = {0}, response = {0};
+    struct err err;
+    if (remoting_decode(p->frame->data, p->frame_len, &request, &err) == 0 &&
+        remoting_decode((const uint8_t *)frame.p, frame.len, &response, &err) == 0 &&
+        response.code == RC_SUCCESS) {
+        const uint8_t *body = (const uint8_t *)response.body.p;
+        struct message m;
+        for (size_t at = 0; at < response.body.len; at += m.total_size)
+            if (message_decode(body + at, response.body.len - at, false, &m) != 0 ||
+                !give_back(p, &request, &response, &m))
+                break;
+    }
+    remoting_release(&request);
+    remoting_release(&response);
+}

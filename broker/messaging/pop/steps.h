@@ -1,0 +1,39 @@
+/*
+ * steps.h - collects the lease steps of many pops and acks into one log entry for each turn of the loop.
+ *
+ * Entries are proposed without waiting for earlier ones. The steps of one call stay together and in order. Loop thread.
+ */
+#ifndef BROKER_POP_STEPS_H
+#define BROKER_POP_STEPS_H
+
+#include "broker/pipeline/context/context.h"
+#include "broker/state/leases/leases.h"
+
+/* A lease runs from its proposal, but its consumer counts from the response. This covers the usual commit. */
+#define STEPS_GRACE_MS 10u
+
+/* What became of the steps of one call. Everything is lent for the callback. */
+struct steps_result {
+    int err;                          /* It is 0, or an error of propose.h. */
+    const struct state_result *apply; /* With err 0, it says whether the entry as a whole was refused. */
+    const uint8_t *outcomes;          /* One enum lease_outcome for each step, or NULL if the entry failed. */
+    struct str group;
+    uint32_t topic_uid;
+};
+typedef void (*steps_fn)(void *arg, const struct steps_result *result);
+
+struct steps *steps_new(const struct front *f);
+/* Fails the steps that have not been proposed. Proposed entries must have been decided. */
+void steps_free(struct steps *s);
+
+/* Queues 1 to LEASE_STEPS_MAX steps, which are copied, and sets their `receiver`. `done` is called exactly once, and
+ * never inside this call. */
+void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *steps,
+               uint32_t count, steps_fn done, void *arg);
+/* Proposes the queued steps now instead of in the next turn, or fails them if this replica does not lead. */
+void steps_flush(struct steps *s);
+
+/* Returns the time with which a lease's visible_ms is compared. */
+uint64_t steps_lease_time(const struct front *f);
+
+#endif

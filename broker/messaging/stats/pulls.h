@@ -1,0 +1,77 @@
+/*
+ * pulls.h - who reads which queue: the last pull of each group on each queue, and when its offset last moved.
+ *
+ * This answers "which client has this queue?" and "how much has it fetched and not finished?" for clients of every
+ * language, without asking them. It is in the leader's memory only: the next leader begins anew,
+ * and pulls that a follower answers itself (slaveReadEnable) are not in it. Beyond PULLS_MAX rows the one that was
+ * unused for longest is forgotten. Times are the loop's. Loop thread.
+ */
+#ifndef BROKER_FRONT_PULLS_H
+#define BROKER_FRONT_PULLS_H
+
+#include "common/protocol/diagnosis.h"
+
+#define PULLS_MAX 100000u /* of about 300 bytes each */
+
+struct pulls;
+
+struct group_queue {
+    struct str group; /* at most GROUP_NAME_MAX bytes */
+    uint32_t topic_uid, queue_id;
+};
+
+struct last_pull {
+    const char *client; /* see clients_name; NULL: no pull is known. Lent until the next news */
+    uint64_t offset;    /* the client has been given everything before it */
+    uint64_t pulled_ms; /* when the pull came */
+    uint64_t moved_ms;  /* the group has committed no other offset since then */
+    struct lag_trend trend;
+};
+
+/* Deliveries that have failed inside the broker since the one at `offset`; see broker/messaging/consume/failures.h. */
+struct failure_series {
+    uint64_t count, offset;
+    uint64_t first_wall_ms, last_ms;
+};
+
+/* See broker/messaging/consume/passed_over.h. */
+struct passed_over {
+    uint64_t count, end_offset; /* The last such message is the one before end_offset. */
+    uint64_t first_store_ms, last_ms;
+};
+
+struct pulls *pulls_new(void);
+void pulls_free(struct pulls *p);
+
+struct last_pull pulls_last(const struct pulls *p, struct group_queue q);
+/* Returns the queue's newest series, which is lent until the next news and may be empty; or NULL. */
+const struct failure_series *pulls_failures(const struct pulls *p, struct group_queue q);
+/* The same for the messages that were passed over. */
+const struct passed_over *pulls_passed_over(const struct pulls *p, struct group_queue q);
+/* Calls `fn` for each group and topic for which a producer's spool has waited within the last seconds. */
+void pulls_each_awaited(const struct pulls *p, uint64_t now_ms, void (*fn)(void *arg, struct group_queue q),
+                        void *arg);
+
+/* ---- news ---- */
+
+/* This replica begins to lead. What it knows from an earlier term no longer counts. */
+void pulls_begin(struct pulls *p, uint64_t now_ms);
+/* A pull has come. True: the last one was of another client, or ended at another offset; and once a minute. */
+bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, uint64_t offset,
+                   uint64_t now_ms);
+/* It is answered with the messages before `next`. */
+void pulls_on_answer(struct pulls *p, struct group_queue q, uint64_t next);
+/* The client of the last pull has no offset of its own yet, and was told to go on at `next`. */
+void pulls_expect(struct pulls *p, struct group_queue q, uint64_t next);
+/* Returns true if this client was told to go on at `offset`, and the group has committed nothing since. */
+bool pulls_is_expected(const struct pulls *p, struct group_queue q, const char *client, uint64_t offset);
+/* The group commits another offset than before, or is held back. The result is lent for lag_trend_note. */
+struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms);
+/* A delivery has failed. The queue's newest series is lent for the caller to change. */
+struct failure_series *pulls_on_failure(struct pulls *p, struct group_queue q);
+/* Lends the queue's record for the caller to change. */
+struct passed_over *pulls_on_passed_over(struct pulls *p, struct group_queue q);
+/* A producer's spool waits until the group has consumed a backlog of the topic. */
+void pulls_on_awaited(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,123 @@
+/*
+ * hasten.c - see hasten.h.
+ *
+ * All undecided transactions are gone through, a piece at a time: there may be a million. Those of each piece go into
+ * one entry, and the next piece follows when that is applied. When another group comes meanwhile, all are gone through
+ * once more. What is due soon is left alone: deliver.c may be asking for it just now, and it would be asked for twice.
+ */
+#include "broker/messaging/transaction/hasten.h"
+
+#include <stdlib.h>
+
+#include "broker/messaging/transaction/elsewhere.h"
+#include "broker/pipeline/request/gate.h"
+#include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/runtime/pieces.h"
+#include "proto/command.pb-c.h"
+
+#define SOON_MS  5000u
+#define AGAIN_MS 100u /* after an entry that the log did not take */
+
+struct hasten {
+    struct front *f;
+    struct elsewhere *elsewhere;
+    struct piecework work;
+    struct timer again;
+    bool busy, once_more;
+    uint64_t from, next; /* positions of half messages: where this piece began, and where the next one does */
+};
+
+static void on_applied(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct hasten *h = ctx;
+    (void)e;
+    (void)r; /* nothing refuses it: a transaction that was decided meanwhile is passed over */
+    if (err) {
+        h->next = h->from;
+        timer_start(&h->again, AGAIN_MS);
+    } else {
+        pieces_start(h->f->pieces, &h->work);
+    }
+}
+
+/* Its group was away when somebody was looked for last, and is here now. */
+static bool is_awaited(const struct hasten *h, const struct half *half, uint64_t now_ms)
+{
+    return half->missed_ms > 0 && half->due_ms > now_ms + SOON_MS &&
+           elsewhere_or_here(h->elsewhere, str_of(half->group));
+}
+
+/* False: there are none among these. */
+static bool propose_awaited(struct hasten *h, const struct half *const *halves, uint32_t count)
+{
+    Ledgermq__Command__HalvesCheck all = LEDGERMQ__COMMAND__HALVES_CHECK__INIT;
+    Ledgermq__Command__HalfCheck rows[HALVES_AT_ONCE], *list[HALVES_AT_ONCE];
+    uint64_t now_ms = clock_wall_ms();
+    all.halves = list;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!is_awaited(h, halves[i], now_ms))
+            continue;
+        ledgermq__command__half_check__init(&rows[i]);
+        rows[i].position = halves[i]->position;
+        rows[i].next_ms = now_ms;
+        list[all.n_halves++] = &rows[i];
+    }
+    if (all.n_halves > 0)
+        propose_command(h->f->proposals, CMD_HALVES_CHECK, &all.base, on_applied, h);
+    return all.n_halves > 0;
+}
+
+static bool next_piece(void *arg)
+{
+    struct hasten *h = arg;
+    const struct half *halves[HALVES_AT_ONCE];
+    if (!gate_can_write(h->f->gate)) {
+        h->busy = false;
+        return false;
+    }
+    uint32_t count = state_halves(h->f->state, h->next, halves, HALVES_AT_ONCE);
+    if (count == 0) { /* that were all */
+        h->busy = h->once_more;
+        h->once_more = false;
+        h->next = 0;
+        return h->busy;
+    }
+    h->from = h->next;
+    h->next = halves[count - 1]->position + 1;
+    return !propose_awaited(h, halves, count);
+}
+
+static void on_again(void *arg)
+{
+    struct hasten *h = arg;
+    pieces_start(h->f->pieces, &h->work);
+}
+
+void hasten_start(struct hasten *h)
+{
+    if (h->busy) {
+        h->once_more = true;
+    } else if (gate_can_write(h->f->gate) && state_half_count(h->f->state) > 0) {
+        h->busy = true;
+        h->once_more = false;
+        h->next = 0;
+        pieces_start(h->f->pieces, &h->work);
+    }
+}
+
+struct hasten *hasten_new(struct front *f, struct elsewhere *elsewhere)
+{
+    struct hasten *h = mem_new(1, sizeof *h);
+    h->f = f;
+    h->elsewhere = elsewhere;
+    h->work = (struct piecework){.next = next_piece, .arg = h};
+    timer_init(&h->again, f->loop, on_again, h);
+    return h;
+}
+
+void hasten_free(struct hasten *h)
+{
+    timer_release(&h->again);
+    free(h);
+}

@@ -1,0 +1,28 @@
+/*
+ * subscription_query.h - asks a Java consumer for its subscriptions when its pull is ahead of its heartbeats.
+ *
+ * Java's push consumer raises a subscription's version at each rebalance, and skips the heartbeat that says so if
+ * another is under way. The next one comes 30 s later. The broker cannot tell whether the filter has changed too, so it
+ * sends request 307, whose response lists the subscriptions, and takes these like a heartbeat's. Loop thread.
+ */
+#ifndef BROKER_CLIENTS_SUBSCRIPTION_QUERY_H
+#define BROKER_CLIENTS_SUBSCRIPTION_QUERY_H
+
+#include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/context/context.h"
+
+struct pushes;
+
+/* A pull waits this long for the consumer's response. */
+#define SUBSCRIPTION_QUERY_TIMEOUT_MS 1000u
+
+struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes);
+/* Call it after pushes_free, which ends the open queries. */
+void subscription_queries_free(struct subscription_queries *all);
+
+/* Asks the member of `g` that has sent this pull. Returns true if the pull was taken over; it starts over after the
+ * response or the timeout. Returns false if the sender is no Java member here, or this pull has waited before. */
+bool subscription_query_start(struct subscription_queries *all, const struct request *pull,
+                              const struct client_group *g);
+
+#endif

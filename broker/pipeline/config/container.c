@@ -1,0 +1,60 @@
+/*
+ * container.c - see container.h.
+ *
+ * The replicas of a group may have different limits. Therefore only buffers follow the limit, and never a setting that
+ * is replicated or that decides what is stored.
+ */
+#include "broker/pipeline/config/container.h"
+
+#include <limits.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "broker/pipeline/config/settings.h"
+
+#define PROGRAM_MIB 32 /* It covers the code, the log's write buffers, indexes and Bloom filters. */
+#define DEDUPLICATION_ROW_BYTES \
+    32                /* A row has 15 to 20. The rest is for its Bloom filters and checkpoints. */
+#define BACKUP_MIB 64 /* It covers the chunks of the log on their way to an archive. */
+
+int container_resolve_self_id(struct conf *conf, struct err *err)
+{
+    const struct settings *s = conf->settings;
+    if (strcasecmp(s->self_id, "hostname") != 0)
+        return 0;
+    char host[HOST_NAME_MAX + 2] = "";
+    (void)gethostname(host, sizeof host - 1);
+    host[strcspn(host, ".")] = '\0';
+    dl_peer_t peer;
+    /* The hyphen takes the place of the id's letter. */
+    if (settings_parse_id(str_of(strrchr(host, '-')), &peer) != 0)
+        return err_set(err, ERR_INVALID,
+                       "dLegerSelfId=hostname: the host name \"%s\" does not end in a replica's number, as "
+                       "broker-2 does for n2",
+                       host);
+    char id[1 + I64_TEXT_MAX];
+    snprintf(id, sizeof id, "n%u", peer - 1);
+    conf_replace(conf, "dLegerSelfId", str_of(id));
+    return 0;
+}
+
+/* The shares leave a third to socket buffers, the page cache, replication and the allocator. The minimums let a request
+ * and a response of the largest size pass. */
+struct memory_plan container_memory_plan(const struct conf *conf)
+{
+    const struct settings *s = conf->settings;
+    bool archives = settings_archives(s);
+    return (struct memory_plan){
+        .start_mib = PROGRAM_MIB,
+        .reserved_mib =
+            PROGRAM_MIB + (s->repeats_window * DEDUPLICATION_ROW_BYTES >> 20) + (archives ? BACKUP_MIB : 0),
+        .reserved_by = "deduplicationWindow",
+        .budgets = {{"logCacheBytes", 5, 2},
+                    {"proposalsMaxBytes", 10, 8},
+                    {"parkMaxBytes", 10, 16},
+                    {"readsMaxBytes", 10, 16},
+                    {"connectionsMaxBytes", 30, 32},
+                    {archives ? "archiveCacheBytes" : NULL, 5, 4},
+                    {"archiveObjectBytes", 2, 2}},
+    };
+}

@@ -1,0 +1,37 @@
+/* exposed.c - see exposed.h. */
+#include "broker/pipeline/config/exposed.h"
+
+#include "common/base/log.h"
+#include "common/net/addr.h"
+
+/* Rules that are only audited keep nobody out. A demand for client certificates does. */
+static bool refuses_strangers(const struct settings *s)
+{
+    return (settings_authenticates(s) && !s->acl_permissive) ||
+           (tls_server_mode(&s->tls) == TLS_ENFORCING && s->tls.client_auth == TLS_CLIENT_AUTH_REQUIRE);
+}
+
+bool is_exposed(const struct settings *s, enum exposure how)
+{
+    if (addr_is_loopback(s->listen_host))
+        return false;
+    switch (how) {
+    case EXPOSURE_ACCESS:
+        return !refuses_strangers(s);
+    case EXPOSURE_REPLICA_PORT:
+        return s->peers && s->peers[0] != '\0' && settings_replica_tls(s) != REPLICA_TLS_ENFORCING;
+    default:
+        return tls_server_mode(&s->tls) != TLS_ENFORCING;
+    }
+}
+
+void exposed_warn(const struct settings *s)
+{
+    for (enum exposure how = 0; how < EXPOSURES; how++) {
+        const struct exposure_words *words = &exposure_words[how];
+        if (is_exposed(s, how))
+            LOG_WARN(how == EXPOSURE_CLEAR_TEXT ? "not encrypted" : "THIS BROKER IS OPEN TO THE NETWORK",
+                     "name=%s listenHost=%s meaning=\"%s\" remedy=\"%s, or listenHost=127.0.0.1\"",
+                     words->name, s->listen_host ? s->listen_host : "*", words->meaning, words->remedy);
+    }
+}

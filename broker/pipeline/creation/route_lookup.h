@@ -1,0 +1,26 @@
+/*
+ * route_lookup.h - asks for the route of a topic, as a client would get it.
+ *
+ * The question goes to a nameserver, because only that knows the RocketMQ brokers of a mixed cluster too. While no
+ * nameserver answers, this broker asks itself (broker/cluster/routing). Loop thread.
+ */
+#ifndef BROKER_FRONT_ROUTE_LOOKUP_H
+#define BROKER_FRONT_ROUTE_LOOKUP_H
+
+#include "broker/pipeline/context/context.h"
+#include "common/rpc/caller.h"
+
+struct route_lookup *route_lookup_new(const struct front *f);
+/* Ends the open lookups with ERR_CLOSED. NULL is allowed. */
+void route_lookup_stop(struct route_lookup *lookup);
+/* Call it after route_lookup_stop. */
+void route_lookup_free(struct route_lookup *lookup);
+/* Calls `done` once with the response to GET_ROUTEINFO_BY_TOPIC, possibly before this returns. */
+void route_lookup_start(struct route_lookup *lookup, struct str topic, caller_fn done, void *arg);
+
+/* The same with the response to GET_BROKER_CLUSTER_INFO. */
+void route_lookup_cluster(struct route_lookup *lookup, caller_fn done, void *arg);
+/* The same with the response to ABSENT_BROKERS, for this cluster. */
+void route_lookup_absent(struct route_lookup *lookup, caller_fn done, void *arg);
+
+#endif

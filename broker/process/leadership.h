@@ -1,0 +1,27 @@
+/* leadership.h - what a replica notes, reports and makes up for when its group gets or lacks a leader. */
+#ifndef BROKER_SERVICE_LEADERSHIP_H
+#define BROKER_SERVICE_LEADERSHIP_H
+
+#include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/context/context.h"
+#include "broker/pipeline/replica/leaders.h"
+#include "broker/pipeline/request/gate.h"
+#include "common/runtime/pieces.h"
+
+/* All but `f` is zero at first. */
+struct leadership {
+    const struct front *f;
+    struct piecework
+        work; /* A new leader creates the groups of the connected consumers, a piece at a time. */
+    struct walk groups;
+    bool has_looked;
+};
+
+/* Adds a change to the history of leaders. `last` was the leader until now. */
+void leadership_note(const struct front *f, struct leaders *leaders, dl_peer_t last,
+                     const struct gate_role *is);
+void leadership_on_changed(struct leadership *l, const struct gate_role *was, const struct gate_role *is);
+/* Tells the gate and the log why there is no leader. */
+void leadership_on_second(struct leadership *l);
+
+#endif

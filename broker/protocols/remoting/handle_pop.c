@@ -1,0 +1,217 @@
+/* handle_pop.c - the remoting form of the operations in broker/messaging/pop/pop.h; common/protocol/pop.h has the fields. */
+#include "broker/messaging/pop/pop.h"
+#include "broker/messaging/pop/reconsume_times.h"
+#include "broker/protocols/remoting/handlers.h"
+#include "broker/state/light/config.h"
+#include "common/base/clock.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
+#include "common/protocol/pop.h"
+
+#define BODY_MAX 4096u /* No client sends a body, and it is held with the request. */
+/* Each message adds at most a retry flag, a queue id, an offset and their separators to a list. */
+#define OFFSET_LIST_MAX (POP_MESSAGES_MAX * 32u)
+#define PROP_POP_HANDLE "POP_CK"
+
+#define JAVA_RECONSUME_MAX 16 /* This is the default of Java's maxReconsumeTimes. */
+/* This is an hour below Java's four (see keep_below_java_limit), to allow for the listener and for clock skew. */
+#define JAVA_OLD_MS 10800000
+
+/* The values of startOffsetInfo and msgOffsetInfo, from which Java builds its receipt handles. */
+struct offset_lists {
+    char starts[OFFSET_LIST_MAX], offsets[OFFSET_LIST_MAX];
+    size_t starts_len, offsets_len;
+};
+
+static size_t append_number(char *text, size_t len, char separator, int64_t number)
+{
+    if (len > 0)
+        text[len++] = separator;
+    return len + i64_text(number, text + len);
+}
+
+/* Appends the retry flag, the queue id and the offset of a queue's first message. */
+static size_t append_queue(char *text, size_t len, const struct message *m)
+{
+    len = append_number(text, len, ';', 0);
+    len = append_number(text, len, ' ', m->queue_id);
+    return append_number(text, len, ' ', (int64_t)m->queue_offset);
+}
+
+/* Returns false if the lists must be left out. With them, Java would take a stored POP_CK for the handle, which a
+ * consumer that forwards its messages leaves there. Without them, it builds each handle from the message itself. */
+static bool list_offsets(const struct buf *body, struct offset_lists *lists)
+{
+    struct message messages[POP_MESSAGES_MAX];
+    uint32_t count = 0;
+    for (uint32_t at = 0; at < body->len; at += messages[count++].total_size) {
+        ENSURE(count < POP_MESSAGES_MAX &&
+               message_decode(body->data + at, body->len - at, false, &messages[count]) == 0);
+        if (message_property(messages[count].properties, PROP_POP_HANDLE).len > 0)
+            return false;
+    }
+    lists->starts_len = lists->offsets_len = 0;
+    uint64_t listed = 0;
+    for (uint32_t first = 0; first < count; first++) {
+        if (listed >> first & 1)
+            continue;
+        lists->starts_len = append_queue(lists->starts, lists->starts_len, &messages[first]);
+        lists->offsets_len = append_queue(lists->offsets, lists->offsets_len, &messages[first]);
+        for (uint32_t i = first + 1; i < count; i++) {
+            if (messages[i].queue_id != messages[first].queue_id)
+                continue;
+            listed |= (uint64_t)1 << i;
+            lists->offsets_len =
+                append_number(lists->offsets, lists->offsets_len, ',', (int64_t)messages[i].queue_offset);
+        }
+    }
+    return true;
+}
+
+/* Java's consumer acknowledges a failed message that has its maxReconsumeTimes and is over four hours old. Told one
+ * less than its default, it asks for a retry instead, and the group's own limit makes the message a dead letter. */
+static void keep_below_java_limit(struct buf *body)
+{
+    int64_t born_before_ms = (int64_t)clock_wall_ms() - JAVA_OLD_MS;
+    struct message m;
+    for (uint32_t at = 0; at < body->len; at += m.total_size) {
+        ENSURE(message_decode(body->data + at, body->len - at, false, &m) == 0);
+        if (m.reconsume_times >= JAVA_RECONSUME_MAX && (int64_t)m.born_ms < born_before_ms)
+            pop_set_reconsume_times(body, &m, JAVA_RECONSUME_MAX - 1);
+    }
+}
+
+static void answer_pop(struct pending *p, const struct pop_result *r)
+{
+    struct remoting_out out;
+    struct offset_lists lists;
+    if (r->status == POP_FOUND)
+        reply_begin(&p->reply, &out, RC_SUCCESS, STR("FOUND"));
+    else if (r->status == POP_TOO_MANY_WAIT)
+        reply_begin(&p->reply, &out, RC_POLLING_FULL, STR("too many pops wait here for messages"));
+    else
+        reply_begin(&p->reply, &out, r->kind == POP_PEEK ? RC_PULL_NOT_FOUND : RC_POLLING_TIMEOUT,
+                    STR("NO_MESSAGE_IN_QUEUE"));
+    remoting_put_i64(&out, "popTime", r->kind == POP_PEEK ? 0 : (int64_t)r->pop_time_ms);
+    remoting_put_i64(&out, "invisibleTime", r->invisible_ms);
+    remoting_put_i64(&out, "reviveQid", r->fifo ? POP_FIFO_REVIVE_QID : 0);
+    remoting_put_i64(&out, "restNum", (int64_t)r->remaining);
+    if (r->kind == POP_TAKE && !r->fifo && r->messages && p->reply.library.language == LANG_JAVA)
+        keep_below_java_limit(r->messages);
+    if (r->kind == POP_TAKE && !r->is_bulk && r->messages && list_offsets(r->messages, &lists)) {
+        remoting_put_str(&out, "startOffsetInfo", (struct str){lists.starts, lists.starts_len});
+        remoting_put_str(&out, "msgOffsetInfo", (struct str){lists.offsets, lists.offsets_len});
+    }
+    reply_out(&p->reply, &out, r->messages);
+}
+
+static void answer_notification(struct pending *p, const struct pop_result *r)
+{
+    struct remoting_out out;
+    reply_begin(&p->reply, &out, RC_SUCCESS, (struct str){0});
+    remoting_put_bool(&out, "hasMsg", r->status == POP_FOUND);
+    remoting_put_bool(&out, "pollingFull", r->status == POP_TOO_MANY_WAIT);
+    reply_out(&p->reply, &out, NULL);
+}
+
+static bool read_number(const struct request *req, const char *field, int64_t *number)
+{
+    if (remoting_i64(req->cmd, field, number) == 0)
+        return true;
+    reply_code(&req->reply, RC_INVALID_PARAMETER, "%s is missing or not a number", field);
+    return false;
+}
+
+/* Reads the fields that all these requests have. Returns false if the request was refused. */
+static bool read_queue(const struct request *req, struct pop_request *request)
+{
+    request->group = remoting_str(req->cmd, "consumerGroup");
+    request->topic = remoting_str(req->cmd, "topic");
+    if (req->cmd->body.len > BODY_MAX)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "this request has no body, but %zu bytes came",
+                   req->cmd->body.len);
+    else if (remoting_i32(req->cmd, "queueId", &request->queue_id) != 0)
+        reply_code(&req->reply, RC_INVALID_PARAMETER, "queueId is missing or not a number");
+    else
+        return true;
+    return false;
+}
+
+static enum pop_order order_of(const struct remoting_cmd *cmd)
+{
+    if (!remoting_has(cmd, "order"))
+        return POP_ORDER_OF_GROUP;
+    return remoting_bool_or(cmd, "order", false) ? POP_FIFO : POP_UNORDERED;
+}
+
+/* Returns false, and refuses the request, if the gRPC listener has taken a lite group for an ordinary one. */
+static bool fits_group(const struct request *req, struct str name)
+{
+    const struct front *f = req->context;
+    const struct group *group =
+        remoting_bool_or(req->cmd, FIELD_GRPC, false) ? state_group(f->state, name) : NULL;
+    if (!group || !lite_group_config(group).topic[0])
+        return true;
+    reply_code(&req->reply, RC_ILLEGAL_OPERATION, "group %s consumes lite topics", group->name);
+    return false;
+}
+
+/* bornTime is ignored. RocketMQ shortens the poll by the request's age, which goes wrong when clocks differ. */
+void handle_pop(struct request *req)
+{
+    const struct consume_handlers *handlers = req->user;
+    const struct remoting_cmd *cmd = req->cmd;
+    struct pop_request request = {.kind = POP_TAKE,
+                                  .poll_ms = remoting_i64_or(cmd, "pollTime", 0),
+                                  .max_attempts = remoting_i64_or(cmd, FIELD_MAX_ATTEMPTS, 0),
+                                  .expression_type = remoting_str(cmd, "expType"),
+                                  .expression = remoting_str(cmd, "exp"),
+                                  .attempt_id = remoting_str(cmd, "attemptId"),
+                                  .client_id = remoting_str(cmd, "clientId"),
+                                  .order = order_of(cmd),
+                                  .is_bulk = remoting_has(cmd, FIELD_BULK_COUNT),
+                                  .from_first =
+                                      remoting_i64_or(cmd, "initMode", POP_INIT_MIN) == POP_INIT_MIN,
+                                  .done = answer_pop};
+    if (req->reply.oneway) /* Nobody would get the messages. */
+        return;
+    if (read_queue(req, &request) && fits_group(req, request.group) &&
+        read_number(req, request.is_bulk ? FIELD_BULK_COUNT : "maxMsgNums", &request.count_max) &&
+        read_number(req, "invisibleTime", &request.invisible_ms))
+        pop_start(handlers->pops, req, &request);
+}
+
+void handle_peek(struct request *req)
+{
+    const struct consume_handlers *handlers = req->user;
+    struct pop_request request = {.kind = POP_PEEK, .done = answer_pop};
+    if (!read_queue(req, &request) || !read_number(req, "maxMsgNums", &request.count_max))
+        return;
+    if (request.count_max > POP_MESSAGES_MAX) /* RocketMQ refuses this only in a pop. */
+        request.count_max = POP_MESSAGES_MAX;
+    pop_start(handlers->pops, req, &request);
+}
+
+void handle_notification(struct request *req)
+{
+    const struct consume_handlers *handlers = req->user;
+    struct pop_request request = {.kind = POP_NOTIFY,
+                                  .poll_ms = remoting_i64_or(req->cmd, "pollTime", 0),
+                                  .order = order_of(req->cmd),
+                                  .done = answer_notification};
+    if (read_queue(req, &request))
+        pop_start(handlers->pops, req, &request);
+}
+
+void handle_polling_info(struct request *req)
+{
+    const struct consume_handlers *handlers = req->user;
+    struct pop_request request = {0};
+    uint32_t count;
+    if (!read_queue(req, &request) || !pop_count_waiting(handlers->pops, req, &request, &count))
+        return;
+    struct remoting_out out;
+    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){0});
+    remoting_put_i64(&out, "pollingNum", count);
+    reply_out(&req->reply, &out, NULL);
+}

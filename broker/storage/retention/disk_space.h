@@ -1,0 +1,34 @@
+/*
+ * disk_space.h - may this replica, as the leader, take more messages? A disk that is nearly full refuses them in time,
+ * so that offsets, deletions and elections, which need little, can go on; and takes them again by itself.
+ *
+ * Full means: more than diskSpaceWarningLevelRatio percent are used (RocketMQ's rule) and less than
+ * diskSpaceWarningFreeBytes are available; or the log has no room for another segment (dledger/store/store.h,
+ * dl_space), which decides on small disks. Loop thread.
+ */
+#ifndef BROKER_FRONT_DISK_SPACE_H
+#define BROKER_FRONT_DISK_SPACE_H
+
+#include "broker/pipeline/config/settings.h"
+#include "common/runtime/loop.h"
+#include "dledger/node.h"
+
+struct disk_space_watch;
+
+/* Looks at the store's disk every second, and tells the node: it hands over to a replica with room if there is one.
+ * All four must be there until disk_space_stop. */
+struct disk_space_watch *disk_space_new(struct loop *loop, const struct settings *settings,
+                                        struct dl_store *store, struct dl_node *node);
+/* It looks no more: the store may be closed. */
+void disk_space_stop(struct disk_space_watch *w);
+void disk_space_free(struct disk_space_watch *w);
+
+/* True when messages are to be refused; *why says where, how much is free, and how much it takes (lent until the next
+ * call). */
+bool disk_space_is_short(struct disk_space_watch *w, const char **why);
+/* Returns how many more bytes must be available before messages are taken. */
+uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space);
+/* Returns the bytes that can be written before sends are refused. */
+uint64_t disk_space_headroom(const struct disk_space_watch *w);
+
+#endif

@@ -1,0 +1,539 @@
+/* retention.c - see retention.h. */
+#include "broker/storage/retention/retention.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "broker/pipeline/replica/damage.h"
+#include "broker/pipeline/request/gate.h"
+#include "broker/pipeline/request/standby.h"
+#include "broker/state/archive/archive.h"
+#include "broker/storage/retention/age_clock.h"
+#include "broker/storage/retention/agreement.h"
+#include "broker/storage/retention/disk_space.h"
+#include "broker/storage/retention/forget.h"
+#include "broker/storage/retention/laggards.h"
+#include "broker/storage/retention/min_offsets.h"
+#include "broker/storage/retention/move.h"
+#include "broker/storage/retention/reserve.h"
+#include "broker/storage/retention/retention_report.h"
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/mem.h"
+#include "common/json/json_put.h"
+#include "common/protocol/codes.h"
+#include "proto/command.pb-c.h"
+
+#define LOOK_MS             1000u
+#define HOUR_MS             3600000u
+#define ARCHIVE_PATIENCE_MS 10000u
+#define NEAR_PERCENT        2u /* of the disk */
+
+/* One deletion. All positions say that the log before them goes, or may go. */
+struct plan {
+    dl_pos_t begin;       /* It has gone already. */
+    dl_pos_t expired;     /* It is older than fileReservedTime. */
+    dl_pos_t by_age;      /* It goes for its age at this hour. */
+    dl_pos_t unforced;    /* It goes for its age or for logMaxBytes. */
+    dl_pos_t before;      /* It goes for any cause. */
+    dl_pos_t needed_from; /* No delayed message or transaction waits in it. */
+    bool retains;         /* retainUnreadMessages when the plan was made. */
+    bool is_recounted;    /* A second survey counts the released messages that go. */
+    enum retention_block block;
+    dl_peer_t laggard; /* For BLOCK_REPLICA. */
+};
+
+struct retention {
+    struct front *f;
+    struct disk_space_watch *disk_space;
+    struct mover *mover;
+    struct damage *damage;
+    struct timer timer, recount_timer;
+    struct piecework tidy;
+    uint64_t decided_ms;   /* loop time: when the leader thought about it last */
+    dl_pos_t end_pos;      /* of the log, then; 0: this replica did not lead */
+    bool busy;             /* `plan` is being surveyed or proposed. */
+    dl_pos_t restored_end; /* See retention_protect_restored. */
+    uint64_t restored_ms;
+    dl_pos_t wanted;           /* See retention_wanted. */
+    uint64_t archive_waits_ms; /* since when deletion waits for the archive, by the loop's clock; or 0 */
+    bool is_asked;             /* retention_now waits for the agreement. */
+    struct age_clock clock;
+    struct agreement agreement;
+    struct plan plan;
+    struct unread_survey *survey;
+    struct unread_result found; /* What the proposed deletion loses. */
+    struct laggards laggards;
+    struct min_offsets min_offsets;
+    struct retention_report report;
+    struct reserve reserve;
+};
+
+/* ---- the leader: how much? ---- */
+
+static uint64_t agreed(const struct retention *r, enum keep_setting setting)
+{
+    return agreement_value(&r->agreement, setting);
+}
+
+static bool retains_unread(const struct retention *r)
+{
+    return agreed(r, KEEP_UNREAD) != 0;
+}
+
+/* A backup of an older release stays below LEVEL_RETENTION until all replicas run. Only the note tells of it then. */
+static bool is_in_grace(const struct retention *r, uint64_t clock_ms)
+{
+    if (state_level(r->f->state) >= LEVEL_RETENTION)
+        return state_is_in_grace(r->f->state, clock_ms);
+    return r->restored_end > 0 && clock_wall_ms() < r->restored_ms + RETENTION_GRACE_MS;
+}
+
+struct expiry retention_expiry(struct retention *r)
+{
+    const struct state *state = r->f->state;
+    uint64_t clock_ms = age_clock_read(&r->clock), wall_ms = clock_wall_ms();
+    bool has_clock = state_level(state) >= LEVEL_RETENTION || state_archive(state)->head.origin != 0;
+    return (struct expiry){.state = state,
+                           .clock_ms = clock_ms,
+                           .wall_ms = has_clock ? MIN(wall_ms, clock_ms) : wall_ms,
+                           .archive_ms = agreed(r, KEEP_ARCHIVE_HOURS) * HOUR_MS,
+                           .backup_ms = agreed(r, KEEP_BACKUP_MS),
+                           .is_in_grace = is_in_grace(r, clock_ms),
+                           .is_agreed = agreement_is_reached(&r->agreement)};
+}
+
+struct age_clock *retention_clock(struct retention *r)
+{
+    return &r->clock;
+}
+
+const struct agreement *retention_agreement(const struct retention *r)
+{
+    return &r->agreement;
+}
+
+static uint64_t used_percent(const struct front *f)
+{
+    struct dl_space space;
+    dl_store_space(f->store, &space);
+    uint64_t all = space.used + space.available;
+    return all > 0 ? space.used * 100 / all : 0;
+}
+
+static dl_pos_t segment_start(const struct front *f, dl_pos_t position)
+{
+    return dl_store_segment_of(f->store, dl_store_first_at(f->store, position));
+}
+
+/* Returns the first boundary between segments at or behind a position of the log. */
+static dl_pos_t round_up_to_segment(const struct front *f, dl_pos_t position)
+{
+    dl_pos_t boundary = segment_start(f, position);
+    for (dl_pos_t probe = boundary; boundary < position;) {
+        probe += (uint64_t)f->settings->segment_bytes;
+        boundary = segment_start(f, probe);
+    }
+    return boundary;
+}
+
+/* Returns the position before which the log has to go for room on the disk, or 0. It is counted from the oldest file,
+ * so segments that are deleted and still wait for a checkpoint do not cause more deletions. */
+static dl_pos_t find_forced(const struct retention *r, const struct dl_store_view *log, uint64_t written,
+                            enum retention_block *block)
+{
+    const struct front *f = r->f;
+    struct dl_space space;
+    dl_store_space(f->store, &space);
+    /* Links and disk use must come from the same measurement: a backup both makes links and fills the disk. */
+    uint64_t used = MIN(space.used, space.look.used);
+    uint64_t limit = (space.used + space.available) * agreed(r, KEEP_DISK_PERCENT) / 100;
+    if (agreed(r, KEEP_ON_FULL_DISK) || used == 0 || used < limit)
+        return 0;
+    if (space.look.oldest_is_linked) {
+        *block = BLOCK_LINKED;
+        return 0;
+    }
+    dl_pos_t newest = dl_store_segment_of(f->store, log->last); /* The file that is being written stays. */
+    uint64_t deletable = newest - MIN(space.look.begin_pos, newest);
+    uint64_t excess = used - limit + 1;
+    if (excess > deletable) /* The ratio is out of reach. Deleting still helps if it lets sends go on. */
+        excess = disk_space_shortfall(r->disk_space, &space);
+    if (excess == 0 || excess > deletable) {
+        *block = BLOCK_OTHER_FILES;
+        return 0;
+    }
+    dl_pos_t goal = space.look.begin_pos + excess;
+    /* Unread messages go step by step, because whatever has filled the disk may go away again. */
+    if (!retains_unread(r) && !settings_archives(f->settings))
+        goal = MIN(goal, MAX(state_log_begin(f->state), log->begin_pos) + written + 1);
+    return MIN(round_up_to_segment(f, goal), newest);
+}
+
+/* The disk is probably full because the store from before the restore is still on it. */
+static bool old_store_may_remain(const struct retention *r, const struct dl_store_view *log)
+{
+    struct dl_space space;
+    dl_store_space(r->f->store, &space);
+    uint64_t other_bytes = space.used - MIN(log->disk_bytes, space.used);
+    return other_bytes > (r->restored_end - state_log_begin(r->f->state)) / 2;
+}
+
+/* By the settings alone. Notes where the log ends, for the next time. */
+static struct plan make_plan(struct retention *r, uint32_t hours, uint64_t now_ms)
+{
+    const struct front *f = r->f;
+    const struct settings *s = f->settings;
+    struct dl_store_view log;
+    dl_store_view(f->store, &log);
+    uint64_t reserved_ms = agreed(r, KEEP_LOG_HOURS) * HOUR_MS, max_bytes = agreed(r, KEEP_LOG_BYTES);
+    uint64_t written = r->end_pos > 0 && log.end_pos > r->end_pos ? log.end_pos - r->end_pos : 0;
+    r->end_pos = log.end_pos;
+    struct plan plan = {.begin = state_log_begin(f->state), .retains = retains_unread(r)};
+    bool has_restored = plan.begin < r->restored_end && now_ms < r->restored_ms + reserved_ms;
+    struct expiry expiry = retention_expiry(r);
+    dl_pos_t expired = has_restored ? 0 : expiry_position(&expiry, reserved_ms);
+    plan.expired = MIN(expired, state_last_messages(f->state)); /* An idle group keeps those. */
+    plan.by_age = plan.begin;
+    if (hours >> clock_hour() & 1 || used_percent(f) >= (uint64_t)s->disk_clean_percent)
+        plan.by_age = MAX(plan.begin, plan.expired);
+    plan.unforced = plan.by_age;
+    if (log.end_pos > max_bytes)
+        plan.unforced = MAX(plan.by_age, log.end_pos - max_bytes);
+    dl_pos_t forced = find_forced(r, &log, written, &plan.block);
+    if (forced > plan.unforced && has_restored && old_store_may_remain(r, &log)) {
+        LOG_WARN_EVERY(
+            60000,
+            "restored messages are kept although the disk is full: remove other files, such as the old store",
+            "dir=%s", s->store_dir);
+        plan.block = BLOCK_OTHER_FILES;
+        forced = 0;
+    }
+    plan.before = MAX(plan.unforced, forced);
+    return plan;
+}
+
+/* Sends are refused, or will be soon, unless the log shrinks. */
+static bool disk_is_tight(const struct front *f, struct disk_space_watch *disk_space)
+{
+    const struct settings *s = f->settings;
+    const char *why;
+    return used_percent(f) + NEAR_PERCENT >= (uint64_t)MIN(s->disk_force_percent, s->disk_warning_percent) ||
+           disk_space_is_short(disk_space, &why);
+}
+
+/* ---- the leader: deleting ---- */
+
+/* With an archive, making room is the ordinary way and loses no topic's messages. */
+static bool is_forced(const struct retention *r)
+{
+    return r->plan.before > r->plan.unforced && state_archive(r->f->state)->head.origin == 0;
+}
+
+static void on_proposed(void *ctx, int err, const struct dl_entry *e, const struct state_result *result)
+{
+    struct retention *r = ctx;
+    const struct plan *plan = &r->plan;
+    (void)e;
+    r->busy = false;
+    if (err == 0 && result->code != 0) {
+        LOG_ERROR("the log cannot forget its oldest part", "code=%d remark=\"%s\"", result->code,
+                  result->remark);
+        return;
+    }
+    /* After these two errors the entry may still commit under the next leader, which would not count it. */
+    if (err != 0 && err != ERR_TIMEOUT && err != ERR_CLOSED)
+        return;
+    report_count_losses(&r->report, &r->found, clock_wall_ms());
+    if (is_forced(r)) {
+        r->report.forced_count++;
+        r->report.forced_bytes += plan->before - plan->unforced;
+        r->report.forced_ms = clock_wall_ms();
+    }
+}
+
+static void propose_deletion(struct retention *r, const struct unread_result *found)
+{
+    const struct front *f = r->f;
+    const struct plan *plan = &r->plan;
+    const char *cause = plan->before > plan->by_age ? "logMaxBytes" : "fileReservedTime";
+    if (is_forced(r)) {
+        cause = "diskSpaceCleanForciblyRatio";
+        LOG_WARN("deleting the oldest messages for room on the disk, whatever their age",
+                 "used_percent=%" PRIu64 " bytes=%" PRIu64 " before=%" PRIu64, used_percent(f),
+                 plan->before - plan->unforced, plan->before);
+    }
+    report_log_losses(found, plan->retains && !plan->is_recounted ? "fileReservedTime" : cause);
+    r->found = *found;
+    Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;
+    forget.before = plan->before;
+    r->busy = true;
+    propose_command(f->proposals, CMD_LOG_FORGET, &forget.base, on_proposed, r);
+}
+
+static void note_block(struct retention *r)
+{
+    char replica[16] = "";
+    if (r->plan.block == BLOCK_REPLICA)
+        snprintf(replica, sizeof replica, "n%u", r->plan.laggard - 1);
+    report_block(&r->report, r->plan.block, replica);
+    reserve_close(&r->reserve);
+}
+
+/* How many released messages go is known only once the first survey has found the holders. */
+static void recount(struct retention *r)
+{
+    struct plan *plan = &r->plan;
+    plan->is_recounted = r->busy = true;
+    timer_start(&r->recount_timer, 0);
+}
+
+static void on_recount_time(void *arg)
+{
+    struct retention *r = arg;
+    unread_start(r->survey, &(struct unread_query){r->plan.expired, r->plan.before, r->plan.before, NULL});
+}
+
+static void on_surveyed(void *arg, const struct unread_result *found)
+{
+    struct retention *r = arg;
+    const struct front *f = r->f;
+    struct plan *plan = &r->plan;
+    r->busy = false;
+    if (!gate_can_write(f->gate) || plan->retains != retains_unread(r))
+        return;
+    if (plan->is_recounted) {
+        if (found->holder_count == 0) /* Otherwise a reader has come meanwhile. */
+            propose_deletion(r, found);
+        return;
+    }
+    if (found->holder_count > 0) {
+        char holders[REPORT_TEXT_MAX];
+        report_name_holders(found, holders);
+        report_block(&r->report, BLOCK_UNREAD, holders);
+        reserve_open(&r->reserve, f, r->disk_space, &found->holders[0], loop_now_ms(f->loop));
+        /* To delete the read part of the holder's segment would free nothing. */
+        dl_pos_t hold = segment_start(f, found->holders[0].position);
+        plan->before = MIN(plan->before, MAX(hold, plan->expired));
+    } else {
+        note_block(r);
+    }
+    if (plan->before <= plan->begin)
+        return;
+    mover_start(r->mover, plan->before);
+    plan->before = MIN(plan->before, plan->needed_from);
+    if (plan->before <= plan->begin) /* Its waiting messages have to be moved first. */
+        return;
+    if (plan->retains && found->has_releases && plan->before > plan->expired)
+        recount(r);
+    else
+        propose_deletion(r, found);
+}
+
+/* It is usual to wait a little for the archive, so that is reported only when it lasts. */
+static void wait_for_archive(struct retention *r)
+{
+    const struct front *f = r->f;
+    struct plan *plan = &r->plan;
+    bool is_yet_to_begin = settings_archives(f->settings) && state_archive(f->state)->head.origin == 0;
+    bool is_held = front_ask(f, EVENT_HOLDS_LOG, NULL);
+    r->wanted = plan->before;
+    plan->before = MIN(plan->before, is_yet_to_begin || is_held ? 0 : state_archive_limit(f->state));
+    if (plan->before > plan->begin || r->wanted <= plan->begin)
+        r->archive_waits_ms = 0;
+    else if (r->archive_waits_ms == 0)
+        r->archive_waits_ms = r->decided_ms;
+    else if (r->decided_ms >= r->archive_waits_ms + ARCHIVE_PATIENCE_MS)
+        plan->block = BLOCK_ARCHIVE;
+}
+
+static void decide(struct retention *r, uint32_t hours)
+{
+    const struct front *f = r->f;
+    if (!gate_can_write(f->gate) || r->busy || state_level(f->state) < LEVEL_REPEATS ||
+        standby_is_on(f->settings, f->state) || !agreement_is_reached(&r->agreement))
+        return;
+    hours = r->is_asked ? UINT32_MAX : hours;
+    r->is_asked = false;
+    r->decided_ms = loop_now_ms(f->loop);
+    struct plan *plan = &r->plan;
+    *plan = make_plan(r, hours, clock_wall_ms());
+    wait_for_archive(r);
+    dl_pos_t limit = plan->before > plan->begin
+                         ? laggards_limit(&r->laggards, f, plan->before, disk_is_tight(f, r->disk_space),
+                                          r->decided_ms, &plan->laggard)
+                         : plan->before;
+    /* An entry that is on its way to a healthy replica holds only a part of a segment, which frees no file. */
+    if (limit < plan->before && limit < segment_start(f, plan->before) && plan->block == BLOCK_NONE)
+        plan->block = BLOCK_REPLICA;
+    plan->before = limit;
+    if (plan->before <= plan->begin) {
+        note_block(r);
+        return;
+    }
+    plan->needed_from = state_needed_from(f->state);
+    struct unread_query query = {.expired = plan->expired,
+                                 .lost_before = MIN(plan->before, plan->needed_from)};
+    if (plan->retains) {
+        query.lost_before = MIN(query.lost_before, plan->expired);
+        query.hold_before = plan->before;
+    }
+    r->busy = true;
+    unread_start(r->survey, &query);
+}
+
+static void on_abandoned(void *ctx, int err, const struct dl_entry *e, const struct state_result *result)
+{
+    (void)ctx, (void)e, (void)result;
+    if (err == 0)
+        LOG_WARN("the archive is given up, and its objects can be deleted", "setting=archiveAbandon");
+}
+
+static void lead(struct retention *r)
+{
+    const struct front *f = r->f;
+    Ledgermq__Command__ArchiveBegin no_origin = LEDGERMQ__COMMAND__ARCHIVE_BEGIN__INIT;
+    agreement_refresh(&r->agreement);
+    if (agreement_abandons_archive(&r->agreement) && state_archive(f->state)->head.origin != 0)
+        propose_command(f->proposals, CMD_ARCHIVE_BEGIN, &no_origin.base, on_abandoned, NULL);
+    uint64_t now_ms = loop_now_ms(f->loop);
+    laggards_watch(&r->laggards, f, now_ms);
+    /* Sends must be refused before the disk is full, and resume soon after the consumers have read on. */
+    bool is_urgent =
+        r->is_asked || r->report.block == BLOCK_UNREAD || r->archive_waits_ms > 0 ||
+        ((retains_unread(r) || settings_archives(f->settings)) && disk_is_tight(f, r->disk_space));
+    if (!is_urgent && r->end_pos > 0 && now_ms < r->decided_ms + (uint64_t)f->settings->clean_interval_ms)
+        return;
+    uint32_t hours; /* deleteWhen was checked when it was set */
+    ENSURE(settings_parse_hours(str_of(f->settings->delete_when), &hours) == 0);
+    decide(r, hours);
+}
+
+static void follow(struct retention *r)
+{
+    r->end_pos = r->wanted = r->archive_waits_ms = 0;
+    r->is_asked = false;
+    r->laggards = (struct laggards){0};
+    r->report.block = BLOCK_NONE;
+    r->report.blocked_by[0] = '\0';
+    reserve_close(&r->reserve);
+}
+
+/* ---- every replica ---- */
+
+static bool tidy_piece(void *arg)
+{
+    const struct retention *r = arg;
+    return state_tidy(r->f->state);
+}
+
+static void on_time(void *arg)
+{
+    struct retention *r = arg;
+    if (gate_role(r->f->gate)->serving)
+        lead(r);
+    else
+        follow(r);
+    min_offsets_refresh(&r->min_offsets);
+    forget_segments(r->f->node, r->f->store, r->f->state);
+    if (!r->tidy.waits)
+        pieces_start(r->f->pieces, &r->tidy);
+    timer_start(&r->timer, LOOK_MS);
+}
+
+void retention_now(struct retention *r)
+{
+    agreement_refresh(&r->agreement);
+    r->is_asked = !agreement_is_reached(&r->agreement);
+    decide(r, UINT32_MAX);
+}
+
+dl_pos_t retention_wanted(const struct retention *r)
+{
+    return r->wanted;
+}
+
+void retention_note_expired(struct retention *r, const struct unread_result *lost)
+{
+    report_log_losses(lost, "archive");
+    report_count_losses(&r->report, lost, clock_wall_ms());
+}
+
+void retention_protect_restored(struct retention *r, dl_pos_t end, uint64_t restored_ms)
+{
+    r->restored_end = end;
+    r->restored_ms = restored_ms;
+}
+
+bool retention_is_near_force(const struct retention *r)
+{
+    const struct settings *s = r->f->settings;
+    return s->clean_forcibly && !settings_archives(s) &&
+           used_percent(r->f) + NEAR_PERCENT >= (uint64_t)s->disk_force_percent;
+}
+
+const char *retention_holders(struct retention *r, struct str topic, const union addr *sender, size_t bytes)
+{
+    if (r->report.block != BLOCK_UNREAD || !retains_unread(r) || str_starts(topic, RETRY_PREFIX) ||
+        str_starts(topic, DLQ_PREFIX) || reserve_admits(&r->reserve, r->f, topic, sender, bytes))
+        return NULL;
+    return r->report.blocked_by;
+}
+
+void retention_note_consumer(struct retention *r, struct str group, const union addr *address)
+{
+    reserve_note_consumer(&r->reserve, group, address);
+}
+
+void retention_print_metrics(const struct retention *r, const char *labels, struct bld *out)
+{
+    static const char no_room[] = "ledgermq_catch_up_blocked";
+    report_print_metrics(&r->report, labels, out);
+    metrics_family(out, no_room, "1 when this replica needs a snapshot and has no room for it", METRIC_GAUGE);
+    metrics_value(out, no_room, labels, "", r->damage->no_room[0] != '\0');
+}
+
+void retention_put_info(const struct retention *r, struct jw *w)
+{
+    jw_put_cstr(w, "retainUnreadMessages", r->f->settings->retain_unread ? "true" : "false");
+    jw_put_cstr(w, "catchUpBlocked", r->damage->no_room);
+    jw_put_u64_text(w, "retentionClockMs", state_retention(r->f->state)->clock_ms);
+    report_put_info(&r->report, w);
+}
+
+/* ---- life ---- */
+
+struct retention *retention_new(struct front *f, struct disk_space_watch *disk_space, struct mover *mover,
+                                struct damage *damage)
+{
+    struct retention *r = mem_new(1, sizeof *r);
+    r->f = f;
+    r->disk_space = disk_space;
+    r->mover = mover;
+    r->damage = damage;
+    r->survey = unread_new(f, on_surveyed, r);
+    r->min_offsets.f = r->agreement.f = f;
+    age_clock_init(&r->clock, f);
+    r->tidy = (struct piecework){.next = tidy_piece, .arg = r};
+    timer_init(&r->recount_timer, f->loop, on_recount_time, r);
+    timer_init(&r->timer, f->loop, on_time, r);
+    timer_start(&r->timer, LOOK_MS);
+    return r;
+}
+
+void retention_stop(struct retention *r)
+{
+    timer_stop(&r->timer);
+    timer_stop(&r->recount_timer);
+}
+
+void retention_free(struct retention *r)
+{
+    timer_release(&r->timer);
+    timer_release(&r->recount_timer);
+    age_clock_release(&r->clock);
+    unread_free(r->survey);
+    free(r);
+}

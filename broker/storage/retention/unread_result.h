@@ -1,0 +1,53 @@
+/* unread_result.h - what a survey of unread messages (unread.h) is asked, and what it finds. */
+#ifndef BROKER_RETENTION_UNREAD_RESULT_H
+#define BROKER_RETENTION_UNREAD_RESULT_H
+
+#include "broker/state/base/names.h"
+#include "broker/storage/retention/cut.h"
+#include "dledger/core/types.h"
+
+#define UNREAD_LOSSES_MAX  256u /* Readers that one survey lists; the smaller losses are only added up. */
+#define UNREAD_HOLDERS_MAX 3u
+
+struct reader_name {
+    char topic[TOPIC_NAME_MAX + 1];
+    char group[GROUP_NAME_MAX + 1]; /* Empty if no group reads the topic. */
+};
+
+/* The deletion to survey: the log before a position, or else cuts. */
+struct unread_query {
+    dl_pos_t expired;     /* Messages before it are older than fileReservedTime. */
+    dl_pos_t lost_before; /* Unread messages before it are counted as losses. */
+    dl_pos_t hold_before; /* Unread messages from `expired` up to here hold the log; 0 if none may. */
+    /* The survey adds their readers, and looks at no other topic. `expired` is then UNREAD_NOWHERE if the cuts take
+     * expired messages, and the other positions are 0. */
+    struct cut *cuts;
+};
+
+struct unread_result {
+    struct unread_loss {
+        struct reader_name reader;
+        uint64_t messages;
+    } losses[UNREAD_LOSSES_MAX];
+    uint32_t loss_count;
+    uint64_t unlisted_messages;
+    struct unread_holder {
+        struct reader_name reader;
+        dl_pos_t position;         /* Its oldest unread message that has not expired. */
+    } holders[UNREAD_HOLDERS_MAX]; /* The oldest comes first. */
+    uint32_t holder_count;         /* All of them, also those that are not listed. */
+    bool has_releases;             /* Unread messages may go although they have not expired. */
+};
+
+#define UNREAD_NOWHERE UINT64_MAX
+
+/* What one reader has not read. */
+struct unread_sum {
+    uint64_t lost;
+    dl_pos_t hold; /* Its oldest message that holds the log, or UNREAD_NOWHERE. */
+};
+
+/* Adds a reader to the losses and the holders, as far as it belongs there. */
+void unread_add(struct unread_result *r, const struct reader_name *reader, struct unread_sum sum);
+
+#endif

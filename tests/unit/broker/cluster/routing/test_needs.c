@@ -1,0 +1,64 @@
+/*
+ * test_needs.c - every row of a broker's two tables of request codes has NEEDS in requests.def, or is meant to
+ * be beyond all rules. A forgotten code would be safe, but useless to all except Super users.
+ */
+#include "broker/cluster/routing/routing.h"
+#include "broker/pipeline/access/needs.h"
+#include "tests/unit/broker/process/rig.h"
+
+static bool is_beyond_rules(const struct dispatch_row *row)
+{
+    static const int32_t codes[] = {
+        RAFT_MEMBERS,          BACKUP,           BACKUP_EXPORT,     DRAIN_CHANGE,
+        UPDATE_NAMESRV_CONFIG, MIGRATION_CHANGE, MIGRATION_APPEND,  MIGRATION_PENDING,
+        UPDATE_QUOTA,          RAFT_SWITCH_SITE, RAFT_PROMOTE_SITE, CLUSTER_JOIN};
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
+        if (row->code == codes[i])
+            return true;
+    return str_starts(str_of(row->name), "AUTH_") || needs_cluster_key(row->code) == CLUSTER_KEY_NEEDED;
+}
+
+static bool take(void *arg, const struct need *need)
+{
+    (void)arg, (void)need;
+    return true;
+}
+
+static void walk(const struct dispatch *table)
+{
+    ck_assert_uint_gt(table->count, 0);
+    for (const struct dispatch_row *row = table->rows; row < table->rows + table->count; row++) {
+        bool has_row =
+            needs_each(&(struct remoting_cmd){.code = row->code}, take, NULL, NULL) != ERR_UNSUPPORTED;
+        ck_assert_msg(!row->fn || has_row != is_beyond_rules(row), "%s", row->name);
+    }
+}
+
+static const char *no_nameserver(void *arg)
+{
+    (void)arg;
+    return NULL;
+}
+
+START_TEST(every_code_says_what_it_needs)
+{
+    rig_open();
+    struct routing *r = routing_new(&(struct routing_opts){
+        .front = &rig.f, .dispatch = rig.m.dispatch, .worker = rig.worker, .nameserver = no_nameserver});
+    walk(rig.m.dispatch);
+    walk(rig.m.dispatch->next);
+    routing_stop(r);
+    routing_free(r);
+    rig_end();
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("needs");
+    TCase *tc = tcase_create("needs");
+    tcase_set_timeout(tc, 120);
+    tcase_add_test(tc, every_code_says_what_it_needs);
+    suite_add_tcase(suite, tc);
+    return rig_main(suite);
+}

@@ -1,0 +1,58 @@
+/* test_exposed.c - which settings leave a broker open to the network. */
+#include <check.h>
+
+#include "broker/pipeline/config/exposed.h"
+
+#define CERTIFICATE "tls.server.certPath=c\ntls.server.keyPath=k\ntls.server.trustCertPath=a\n"
+#define PEERS       "dLegerPeers=n0-10.0.0.1:40911\n"
+
+static const struct {
+    const char *settings;
+    bool is_exposed[EXPOSURES]; /* access, replica port, clear text */
+} cases[] = {
+    {"", {true, false, true}},
+    {PEERS "listenHost=0.0.0.0", {true, true, true}},
+    {PEERS "listenHost=::", {true, true, true}},
+    {PEERS "listenHost=128.0.0.1", {true, true, true}},
+    {PEERS "listenHost=localhost.example.com", {true, true, true}},
+    {PEERS "listenHost=127.8.0.1", {false, false, false}},
+    {PEERS "listenHost=::1", {false, false, false}},
+    {PEERS "listenHost=localhost", {false, false, false}},
+    {PEERS "authenticationEnabled=true", {false, true, true}},
+    {PEERS "aclEnable=true", {false, true, true}},
+    {"aclEnable=true\naclPermissive=true", {true, false, true}},
+    {PEERS CERTIFICATE "tls.enable=true\ntls.server.need.client.auth=require", {true, true, true}},
+    {PEERS CERTIFICATE "dLegerTls=enforcing", {true, false, true}},
+    {PEERS CERTIFICATE "tls.server.mode=enforcing\ntls.server.need.client.auth=optional",
+     {true, false, false}},
+    {PEERS CERTIFICATE "tls.server.mode=enforcing\ntls.server.need.client.auth=require",
+     {false, false, false}},
+    {PEERS CERTIFICATE "tls.server.mode=enforcing\naclEnable=true\ndLegerTls=calling", {false, true, false}},
+};
+
+START_TEST(test_settings)
+{
+    struct settings settings = {0};
+    struct conf conf;
+    struct err err;
+    conf_init(&conf, settings_rows, settings_row_count, &settings);
+    ck_assert_int_eq(conf_read_text(&conf, "case", str_of(cases[_i].settings), &err), 0);
+    for (enum exposure how = 0; how < EXPOSURES; how++)
+        ck_assert_msg(is_exposed(&settings, how) == cases[_i].is_exposed[how], "%s",
+                      exposure_words[how].name);
+    conf_release(&conf);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *suite = suite_create("exposed");
+    TCase *tc = tcase_create("exposed");
+    tcase_add_loop_test(tc, test_settings, 0, sizeof cases / sizeof cases[0]);
+    suite_add_tcase(suite, tc);
+    SRunner *runner = srunner_create(suite);
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? 0 : 1;
+}

@@ -1,0 +1,88 @@
+/* Which messages pass: by the hash in their index row, then by the tag itself. */
+#include <check.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/pipeline/filter/filter.h"
+
+static struct filter *filter;
+
+static bool passes(const char *tag)
+{
+    char properties[64] = "";
+    if (tag)
+        snprintf(properties, sizeof properties, "KEYS\x01k\x02TAGS\x01%s\x02", tag);
+    struct message m = {.properties = str_of(properties)};
+    struct index_row row = {.tag_hash = message_tag_hash(str_of(tag ? tag : ""))};
+    bool row_passes = filter_row(filter, &row), message_passes = filter_message(filter, &m);
+    ck_assert(row_passes || !message_passes); /* or it would never be read */
+    return message_passes;
+}
+
+struct tags_row {
+    const char *tags, *yes, *no;
+};
+static const struct tags_row tags_rows[] = {
+    {"a", "a", "b"},
+    {" a ||b || c\t", "b", "a "},
+    {"a||b||c", "c", "a||b"},
+    {"a || || b", "b", ""},
+    {"Aa", "Aa", "BB"}, /* one hash */
+    {"BB || Aa", "Aa", "C#"},
+    {"null", "null", ""}, /* ali-ons sends it for "none" */
+    {"TagA || TagB || TagC || TagD || TagE", "TagD", "Tag"},
+};
+
+START_TEST(by_tags)
+{
+    const struct tags_row *r = &tags_rows[_i];
+    filter = filter_of_tags(str_of(r->tags));
+    ck_assert(passes(r->yes));
+    ck_assert(!passes(r->no));
+    ck_assert(!passes(NULL));
+    filter_free(filter);
+}
+END_TEST
+
+START_TEST(everything_passes)
+{
+    static const char *const all[] = {"", "*", "  ", "||", " || "};
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        filter = filter_of_tags(str_of(all[i]));
+        ck_assert_ptr_null(filter);
+        ck_assert(passes("a") && passes(NULL));
+    }
+}
+END_TEST
+
+START_TEST(each_of_many_passes)
+{
+    char text[32768], tag[16];
+    size_t len = 0;
+    for (int i = 0; i < 2000; i++)
+        len += (size_t)snprintf(text + len, sizeof text - len, "%st%d", i > 0 ? " || " : "", i);
+    filter = filter_of_tags(str_of(text));
+    ck_assert_uint_ge(filter_size(filter), len);
+    for (int i = 0; i < 2100; i++) {
+        snprintf(tag, sizeof tag, "t%d", i);
+        ck_assert_int_eq(passes(tag), i < 2000);
+    }
+    filter_free(filter);
+}
+END_TEST
+
+int main(void)
+{
+    Suite *s = suite_create("filter");
+    TCase *t = tcase_create("filter");
+    tcase_add_loop_test(t, by_tags, 0, sizeof tags_rows / sizeof tags_rows[0]);
+    tcase_add_test(t, everything_passes);
+    tcase_add_test(t, each_of_many_passes);
+    suite_add_tcase(s, t);
+    SRunner *runner = srunner_create(s);
+    srunner_run_all(runner, CK_NORMAL);
+    int failed = srunner_ntests_failed(runner);
+    srunner_free(runner);
+    return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}
