@@ -9,7 +9,7 @@
 #include "broker/pipeline/replica/level.h"
 #include "broker/pipeline/replica/replica_drain.h"
 #include "broker/pipeline/request/gate.h"
-#include "broker/process/modules.h"
+#include "broker/process/instances.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "common/base/mem.h"
 #include "common/protocol/broker_ids.h"
@@ -80,7 +80,7 @@ static void run(struct request *req, const struct dispatch_row *row)
     if (!req->kept)
         level_raise(f);
     note_traffic(f, req, row);
-    if (row->code == PULL_MESSAGE && modules_refuse_pull(modules_of(f), req))
+    if (row->code == PULL_MESSAGE && front_ask(f, EVENT_REFUSES_PULL, req))
         return;
     if (row->code == GET_BROKER_RUNTIME_INFO && asks_for_leaders_figures(f, req))
         run_on_leader(f, req, row);

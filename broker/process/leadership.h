@@ -11,8 +11,8 @@
 /* All but `f` is zero at first. */
 struct leadership {
     const struct front *f;
-    struct piecework
-        work; /* A new leader creates the groups of the connected consumers, a piece at a time. */
+    /* A new leader creates the groups of the connected consumers, a piece at a time. */
+    struct piecework work;
     struct walk groups;
     bool has_looked;
 };

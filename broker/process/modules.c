@@ -76,7 +76,10 @@ static void tell_all_backwards(struct modules *m, enum event_kind kind)
 
 static void raise_event(const struct front *f, struct front_event *e)
 {
-    tell_all(modules_of(f), e->kind, e);
+    if (e->kind == EVENT_REFUSES_PULL) /* Each pull asks, so this one is folded too. */
+        tell_all(modules_of(f), EVENT_REFUSES_PULL, e);
+    else
+        tell_all(modules_of(f), e->kind, e);
 }
 
 /* ---- news from below ---- */
@@ -144,13 +147,6 @@ void modules_on_applied(struct modules *m)
 void modules_on_peer(struct modules *m, dl_peer_t peer, bool is_up)
 {
     tell_all(m, EVENT_PEER, &(struct front_event){.peer = {peer, is_up}});
-}
-
-bool modules_refuse_pull(struct modules *m, const struct request *req)
-{
-    struct front_event e = {.request = req};
-    tell_all(m, EVENT_REFUSES_PULL, &e);
-    return e.yes;
 }
 
 /* ---- start and end ---- */

@@ -11,8 +11,8 @@ struct card {
     struct str address;         /* brokerIP1:listenPort */
     struct str listeners;       /* advertisedListeners; may be empty */
     struct str grpc;            /* its address for gRPC clients; may be empty */
-    uint32_t
-        mark; /* tells two groups of one name apart (broker/cluster/registration/register.h); 0: not known */
+    /* tells two groups of one name apart (broker/cluster/registration/register.h); 0: not known */
+    uint32_t mark;
     uint32_t id; /* its number + 1; 0: not known */
 };
 

@@ -72,8 +72,11 @@ struct dispatcher *dispatcher_get(struct pops *pops, struct str group, const str
     d->group = (struct str){memcpy(d->names, group.p, group.len), group.len};
     d->topic = (struct str){memcpy(d->names + group.len + 1, t->name, t->name_len), t->name_len};
     d->topic_uid = t->uid;
-    d->filters = (struct group_filters){
-        .f = pops->f, .pops = pops, .group = d->group, .topic_uid = t->uid, .all_bytes = &pops->filter_bytes};
+    d->filters = (struct group_filters){.f = pops->f,
+                                        .filters = pops->filters,
+                                        .group = d->group,
+                                        .topic_uid = t->uid,
+                                        .all_bytes = &pops->filter_bytes};
     TAILQ_INIT(&d->arrived);
     TAILQ_INIT(&d->waiting);
     timer_init(&d->timer, pops->f->loop, on_timer, d);

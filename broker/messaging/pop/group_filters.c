@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "broker/messaging/pop/dispatcher.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/filter/filters.h"
 #include "broker/pipeline/request/gate.h"
@@ -31,7 +30,7 @@ static uint64_t load_filter(struct group_filters *g, struct rd *record, uint64_t
     struct filter *filter = NULL;
     struct err err;
     if (expression.len > 0)
-        (void)!filters_get(g->pops->filters, type, expression, &filter, &err);
+        (void)!filters_get(g->filters, type, expression, &filter, &err);
     uint64_t id = filter_set_add(&g->set, filter, expression, until_ms, g->all_bytes);
     filter_free(filter);
     return id;

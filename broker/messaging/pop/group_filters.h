@@ -13,7 +13,7 @@
 /* It must not be freed while `saves` is above 0. */
 struct group_filters {
     const struct front *f;
-    struct pops *pops;
+    struct filters *filters;
     struct str group; /* It is lent, and has a NUL behind it. */
     uint32_t topic_uid;
     uint64_t *all_bytes; /* See filter_set_add. */

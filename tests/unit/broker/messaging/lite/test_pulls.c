@@ -42,8 +42,8 @@ static void begin(void)
         send_number(1, n, TO_Q);
         skip_ms(SECOND_MS);
     }
-    reader_tracker_on_light(rig.m.reader_tracker, STR("g"), 0,
-                            STR("%LMQ%q")); /* The first pull would wait for this. */
+    /* The first pull would wait for this. */
+    reader_tracker_on_light(rig.m.reader_tracker, STR("g"), 0, STR("%LMQ%q"));
     rig_settle();
 }
 
