@@ -190,6 +190,21 @@ START_TEST(a_group_with_data_keeps_its_own_retention)
 }
 END_TEST
 
+/* Replicas of an earlier release would apply the same entries, and publish nothing. */
+START_TEST(retention_is_published_only_from_its_level_on)
+{
+    found(c);
+    roll_back(c, 0);
+    c->place.term = 1;
+    ck_assert(COMMIT(c, LEVEL, Level, level, .level = LEVEL_IDENTITY - 1 + _i));
+    start(c, false);
+    put_setting(c, "fileReservedTime", "2160");
+    struct object_view view = catalogue_view(state_catalogue(c->state), STR(OBJECT_MEMBER "c"), "c");
+    ck_assert(str_is(view_get(&view, FIELD_SETTING "fileReservedTime"), _i ? "2160" : ""));
+    view_clear(&view);
+}
+END_TEST
+
 START_TEST(a_group_that_joins_during_a_change_gets_it_too)
 {
     ck_assert(set_password(b, "u", "new"));
@@ -488,6 +503,7 @@ int main(void)
     tcase_add_loop_test(tc, a_new_group_inherits_what_all_agree_on_but_no_topic, 0, 2);
     tcase_add_loop_test(tc, a_new_group_inherits_the_retention_that_all_have_set, 0, 2);
     tcase_add_test(tc, a_group_with_data_keeps_its_own_retention);
+    tcase_add_loop_test(tc, retention_is_published_only_from_its_level_on, 0, 2);
     tcase_add_test(tc, a_group_that_joins_during_a_change_gets_it_too);
     tcase_add_loop_test(tc, a_late_member_gets_no_access_that_each_group_has_revoked, 0, 2);
     tcase_add_test(tc, a_new_group_with_an_old_name_gets_no_revoked_access);
