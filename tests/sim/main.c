@@ -1,5 +1,6 @@
 /*
- * main.c - runs seeds: `sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--workload NAME] [--verbose]`.
+ * main.c - runs seeds: `sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--workload NAME] [--cluster]
+ * [--verbose]`.
  *
  * A seed is one run: a cluster, clients and faults for the given simulated time, then everything is healed
  * and progress demanded (L1), then all replicas must be equal. A broken rule prints the seed and ends with
@@ -9,6 +10,8 @@
  * rest of its share. With --verbose there is but one process, for a debugger.
  *
  * With --workload each seed runs that one (clients/workloads.h) instead of those that it draws.
+ *
+ * Every eleventh seed runs several groups instead (cluster_run.h), and with --cluster each does.
  *
  * With --hours a run is a long one: the same cluster has such rounds until that time is over, and nothing in it may
  * grow (growth.h).
@@ -45,6 +48,7 @@
 #include "tests/sim/clients/running.h"
 #include "tests/sim/clients/spooling.h"
 #include "tests/sim/clients/workloads.h"
+#include "tests/sim/cluster_run.h"
 #include "tests/sim/faults/disasters.h"
 #include "tests/sim/faults/faults.h"
 #include "tests/sim/faults/operator.h"
@@ -60,6 +64,8 @@
 #define SETTLE_US        (300 * SECOND) /* for snapshots, repairs and timers */
 #define RECOVER_US       (12 * SECOND)  /* after the faults: all processes are back, and no disk hangs */
 #define DISASTERS_EVERY  4u             /* Such a seed has a second run, in which the history is replaced. */
+#define CLUSTER_EVERY    11u
+#define CLUSTER_AT       6u
 #define USUAL_SECONDS    60u
 #define BATCH_SEEDS      100u /* in so many, everything that is counted happens */
 #define HOUR             (3600 * SECOND)
@@ -73,6 +79,7 @@ struct options {
     uint64_t seed, count, seconds, hours;
     uint32_t jobs;
     const char *workload; /* NULL: the seed draws them */
+    bool cluster;
     bool verbose;
 };
 
@@ -256,9 +263,9 @@ static void print_failure(const struct options *o, uint64_t seed, const char *fm
     va_start(args, fmt);
     vprintf(fmt, args);
     va_end(args);
-    printf("\n     again: sim --seed %llu --seconds %llu --hours %llu%s%s --verbose\n",
+    printf("\n     again: sim --seed %llu --seconds %llu --hours %llu%s%s%s --verbose\n",
            (unsigned long long)seed, (unsigned long long)o->seconds, (unsigned long long)o->hours,
-           o->workload ? " --workload " : "", o->workload ? o->workload : "");
+           o->workload ? " --workload " : "", o->workload ? o->workload : "", o->cluster ? " --cluster" : "");
 }
 
 static bool run_seed(const struct options *o, uint64_t seed, bool disasters, struct totals *totals)
@@ -339,6 +346,25 @@ static bool run_seed(const struct options *o, uint64_t seed, bool disasters, str
     return !failed;
 }
 
+static bool run_cluster(const struct options *o, uint64_t seed, struct totals *totals)
+{
+    struct sim_cluster cluster;
+    if (!o->verbose)
+        alarm(hang_guard(ROUND_LIMIT_S));
+    cluster_init(&cluster, seed, o->verbose);
+    for (uint32_t i = 0; i < cluster.count; i++)
+        show_tunables(&cluster.groups[i]);
+    cluster_run(&cluster, o->seconds * SECOND);
+    const struct world *failed = cluster_failed(&cluster);
+    if (failed)
+        print_failure(o, seed, "at %.6f s (group %s): %s", (double)failed->now_us / SECOND, failed->broker,
+                      failed->failure);
+    for (uint32_t i = 0; i < cluster.count; i++)
+        add_counters(&totals->count, &cluster.groups[i].count);
+    cluster_release(&cluster);
+    return !failed;
+}
+
 static void run_share(const struct options *o, uint32_t job, struct totals *totals)
 {
     for (uint64_t i = totals->at[job]; i < o->count; i += o->jobs) {
@@ -347,8 +373,11 @@ static void run_share(const struct options *o, uint32_t job, struct totals *tota
         if (begun % PROGRESS_SEEDS == 0)
             fprintf(stderr, "seed %llu of %llu\n", (unsigned long long)begun, (unsigned long long)o->count);
         uint64_t seed = o->seed + i;
-        bool has_disasters = o->hours == 0 && !o->workload && seed % DISASTERS_EVERY == 0;
-        if (!run_seed(o, seed, false, totals) || (has_disasters && !run_seed(o, seed, true, totals)))
+        bool is_usual = o->hours == 0 && !o->workload && !o->cluster;
+        bool has_disasters = is_usual && seed % DISASTERS_EVERY == 0;
+        bool is_cluster = o->cluster || (is_usual && seed % CLUSTER_EVERY == CLUSTER_AT);
+        bool is_good = is_cluster ? run_cluster(o, seed, totals) : run_seed(o, seed, false, totals);
+        if (!is_good || (has_disasters && !run_seed(o, seed, true, totals)))
             __atomic_fetch_add(&totals->failed, 1, __ATOMIC_RELAXED);
         fflush(stdout);
     }
@@ -397,7 +426,8 @@ static void run_jobs(const struct options *o, struct totals *totals)
 /* False: it never happened, in so many seeds that the simulator must have lost the ability. */
 static bool print_counter(const struct options *o, const char *name, uint64_t count)
 {
-    bool good = count > 0 || o->count < BATCH_SEEDS || o->seconds < USUAL_SECONDS || o->workload;
+    bool good =
+        count > 0 || o->count < BATCH_SEEDS || o->seconds < USUAL_SECONDS || o->workload || o->cluster;
     printf("%s%-22s %llu\n", good ? "  " : "FAIL never happened: ", name, (unsigned long long)count);
     return good;
 }
@@ -435,11 +465,15 @@ static bool read_number(const char *text, uint64_t *out)
 
 static int read_options(int argc, char **argv, struct options *o)
 {
-    static const struct option options[] = {
-        {"seed", required_argument, NULL, 's'},    {"count", required_argument, NULL, 'c'},
-        {"seconds", required_argument, NULL, 't'}, {"jobs", required_argument, NULL, 'j'},
-        {"hours", required_argument, NULL, 'h'},   {"workload", required_argument, NULL, 'w'},
-        {"verbose", no_argument, NULL, 'v'},       {NULL, 0, NULL, 0}};
+    static const struct option options[] = {{"seed", required_argument, NULL, 's'},
+                                            {"count", required_argument, NULL, 'c'},
+                                            {"seconds", required_argument, NULL, 't'},
+                                            {"jobs", required_argument, NULL, 'j'},
+                                            {"hours", required_argument, NULL, 'h'},
+                                            {"workload", required_argument, NULL, 'w'},
+                                            {"verbose", no_argument, NULL, 'v'},
+                                            {"cluster", no_argument, NULL, 'g'},
+                                            {NULL, 0, NULL, 0}};
     uint64_t jobs = (uint64_t)sysconf(_SC_NPROCESSORS_ONLN);
     int option;
     bool good = true;
@@ -452,14 +486,17 @@ static int read_options(int argc, char **argv, struct options *o)
                                          : &jobs;
         if (option == 'v')
             o->verbose = true;
+        else if (option == 'g')
+            o->cluster = true;
         else if (option == 'w')
             good = workloads_have(o->workload = optarg);
         else
             good = option != '?' && read_number(optarg, into);
     }
-    if (!good || optind < argc || jobs == 0 || jobs > JOBS_MAX) {
-        fprintf(stderr, "usage: sim [--seed N] [--count N] [--seconds N] [--hours N] [--jobs N] [--workload "
-                        "NAME] [--verbose]\n");
+    if (!good || optind < argc || jobs == 0 || jobs > JOBS_MAX ||
+        (o->cluster && (o->workload || o->hours > 0))) {
+        fprintf(stderr, "usage: sim [--seed N] [--count N] [--seconds N] [--jobs N] [--verbose] "
+                        "[--cluster | [--hours N] [--workload NAME]]\n");
         return 2;
     }
     if (o->count == 0) {

@@ -403,6 +403,10 @@ static void tell_histories(struct checks *c, struct replica *r, const struct dl_
     later_on_apply(c->w->later, r, e, result);
     if (!result || result->code != 0 || result->repeated)
         return;
+    if (c->w->cluster) { /* It has none of the usual clients. */
+        monitors_on_apply(c->w, r, e);
+        return;
+    }
     resets_on_apply(c->w->resets, r, e);
     draining_on_apply(c->w->draining, r, e);
     bool has_messages = command_is_messages(e->kind);

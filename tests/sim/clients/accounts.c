@@ -6,8 +6,9 @@
 #include "tests/lib/chance.h"
 #include "tests/sim/replica/replica.h"
 
-#define PAUSE_US     SECOND
-#define ANY_OF(list) list[rng_below(&w->rng, sizeof list / sizeof list[0])]
+#define PAUSE_US       SECOND
+#define ADMIN_RETRY_US (200 * MS)
+#define ANY_OF(list)   list[rng_below(&w->rng, sizeof list / sizeof list[0])]
 
 static char *names[] = {"a", "b"}, *subjects[] = {"User:a", "User:b", "Role:a", "Role:b"};
 static char *resources[] = {"*", "Topic:t", "Group:g*"};
@@ -76,4 +77,27 @@ static void on_time(void *arg, uint64_t round, uint64_t unused)
 void accounts_start(struct world *w)
 {
     world_after(w, 0, on_time, w, 0, 0);
+}
+
+static void propose_admin(void *arg, uint64_t unused, uint64_t unused_too)
+{
+    static char name[] = SIM_ADMIN, secret[] = SIM_ADMIN_SECRET;
+    struct world *w = arg;
+    struct replica *r = find_leader(w);
+    (void)unused, (void)unused_too;
+    if (r && state_supers(replica_state(r)) > 0)
+        return;
+    world_after(w, ADMIN_RETRY_US, propose_admin, w, 0, 0);
+    Ledgermq__Command__UserPut put = LEDGERMQ__COMMAND__USER_PUT__INIT;
+    put.name = name;
+    put.secret = (ProtobufCBinaryData){strlen(secret), (uint8_t *)secret};
+    put.mode = USER_FIRST;
+    put.super = put.enabled = SWITCH_ON;
+    if (r && state_level(replica_state(r)) >= LEVEL_ACCESS)
+        propose(r, CMD_USER_PUT, &put.base);
+}
+
+void accounts_create_admin(struct world *w)
+{
+    world_after(w, 0, propose_admin, w, 0, 0);
 }

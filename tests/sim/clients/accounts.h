@@ -8,5 +8,7 @@
 #include "tests/sim/world/world.h"
 
 void accounts_start(struct world *w);
+/* Proposes SIM_ADMIN until the group has it, as a broker does with its first admin. */
+void accounts_create_admin(struct world *w);
 
 #endif

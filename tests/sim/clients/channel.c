@@ -5,6 +5,7 @@
 #include <sys/queue.h>
 
 #include "broker/process/hooks.h"
+#include "common/auth/signature.h"
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/roster.h"
@@ -159,13 +160,22 @@ static uint64_t backlog_us(struct world *w)
     return entries / w->tune.window_entries * world_window_us(w);
 }
 
+static int encode(const struct world *w, const struct remoting_out *out, struct str body, struct buf **frame)
+{
+    if (!w->tune.has_access_control)
+        return remoting_encode(out, body.p, body.len, frame);
+    struct signer admin = {.access_key = STR(SIM_ADMIN)};
+    signature_key_init(&admin.key, STR(SIM_ADMIN_SECRET));
+    return signature_encode(&admin, out, body, frame);
+}
+
 void channel_send(struct channel *c, struct remoting_out *out, struct str body, answer_fn fn, uint64_t tag)
 {
     struct world *w = c->w;
     struct buf *frame;
     out->opaque = c->opaque = (c->opaque + 1) % (1 << 30);
     out->flag |= fn ? 0 : REMOTING_FLAG_ONEWAY;
-    int rc = remoting_encode(out, body.p, body.len, &frame);
+    int rc = encode(w, out, body, &frame);
     ENSURE(rc == 0);
     socket_send(c->conn, frame);
     w->count.requests++;

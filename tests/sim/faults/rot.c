@@ -75,7 +75,7 @@ static uint32_t count_blocks(struct memory_checkpoint *m, uint32_t *first)
 /* Also one that has come from another replica, in a snapshot. */
 static bool has_rotten_block(const struct replica *r)
 {
-    struct memory_checkpoint *m = state_file_of(replica_id(r));
+    struct memory_checkpoint *m = state_file_of(replica_machine(r));
     uint32_t first, count = count_blocks(m, &first);
     for (uint32_t i = 0; i < count; i++)
         if (memcmp(memory_checkpoint_block(m, first + i) + BLOCK_AT, BLOCK_ROT, sizeof BLOCK_ROT) == 0)
@@ -96,7 +96,7 @@ set_t rot_who(struct rot *rot)
             spots->last_gone = spots->at[i];
             spots->at[i] = spots->at[--spots->count];
         }
-        bool rotten = spots->count > 0 || state_file_is_rotten(id) || has_rotten_block(r);
+        bool rotten = spots->count > 0 || state_file_is_rotten(replica_machine(r)) || has_rotten_block(r);
         rot->who = rotten ? rot->who | set_of(id) : rot->who & ~set_of(id);
     }
     return rot->who;
@@ -172,7 +172,9 @@ static void rot_record(struct rot *rot, struct replica *r, const struct dl_segme
         return;
     dl_pos_t begin = strtoull(strrchr(file->path, '/') + 1, NULL, 10);
     rot->w->count.rot_in_records++;
-    consumers_read_again(rot->w->consumers, begin + spots->at[spots->count - 1].offset - SEGMENT_HEAD_BYTES);
+    if (rot->w->consumers)
+        consumers_read_again(rot->w->consumers,
+                             begin + spots->at[spots->count - 1].offset - SEGMENT_HEAD_BYTES);
 }
 
 /* Up to the commit point that the disk knows of; rot_last_batch is for what lies behind it. */
@@ -212,7 +214,7 @@ static void rot_hard(struct rot *rot, struct replica *r)
 static void rot_state(struct rot *rot, struct replica *r)
 {
     struct world *w = rot->w;
-    struct memory_checkpoint *m = state_file_of(replica_id(r));
+    struct memory_checkpoint *m = state_file_of(replica_machine(r));
     uint32_t first, count = count_blocks(m, &first);
     if (count > 0 && rng_chance(&w->rng, 0.7)) {
         world_note(w, "n%u: an index block rots", replica_id(r) - 1);
@@ -221,7 +223,7 @@ static void rot_state(struct rot *rot, struct replica *r)
         w->count.rot_in_blocks++;
     } else if (replica_id(r) != w->tune.spared) {
         world_note(w, "n%u: the checkpoint rots", replica_id(r) - 1);
-        state_file_rot(replica_id(r));
+        state_file_rot(replica_machine(r));
         w->count.rot_in_checkpoints++;
     }
 }

@@ -22,6 +22,7 @@
 #include "tests/sim/faults/rot.h"
 #include "tests/sim/world/bucket.h"
 #include "tests/sim/world/forwarding.h"
+#include "tests/sim/world/nameserver.h"
 #include "tests/sim/world/process.h"
 #include "tests/sim/world/sockets.h"
 #include "tests/sim/world/stand_in.h"
@@ -118,7 +119,8 @@ static void on_changed(void *arg, const struct dl_node_status *status)
     checks_on_changed(r->w->checks, r, status);
     if (status->core.role == DL_LEADER && !status->serving) {
         operator_on_elected(r->w, r);
-        consumers_on_elected(r->w->consumers, r->id);
+        if (r->w->consumers)
+            consumers_on_elected(r->w->consumers, r->id);
     }
     world_note(r->w, "n%u role=%d term=%llu leader=%d serving=%d last=%llu commit=%llu", r->id - 1,
                status->core.role, (unsigned long long)status->core.term, (int)status->core.leader - 1,
@@ -196,7 +198,7 @@ static int open_store(struct replica *r, struct err *err)
 {
     struct dl_store_opts opts = {
         .disk = fakedisk_disk(r->disk),
-        .group = SIM_BROKER,
+        .group = r->w->broker,
         .self = r->id,
         .members = r->first,
         .seed = rng_next(&r->w->rng),
@@ -237,7 +239,7 @@ static int open_state(struct replica *r, struct err *err)
     r->w->starts_in_doubt[r->id - 1] = log.hard.doubt.term != 0;
     r->w->has_unprovable_tail |= r->w->tune.replicas == 1 && log.hard.doubt.term != 0;
     struct start_state from = {.dir = r->state_dir,
-                               .group = SIM_BROKER,
+                               .group = r->w->broker,
                                .self = r->id,
                                .store = r->store,
                                .worker = worker_new(r->loop, "state", 1),
@@ -275,7 +277,7 @@ static int make_node(struct replica *r, struct err *err)
                 .linger_ms = t->election_max_ms,
                 .commit_notice_ms = DL_COMMIT_NOTICE_MS,
             },
-        .group = SIM_BROKER,
+        .group = r->w->broker,
         .store = r->store,
         .transport = &r->transport,
         .hooks = {.apply = on_apply, .applied = on_applied, .changed = on_changed, .arg = r},
@@ -294,7 +296,7 @@ static void open_copies(struct replica *r)
 {
     struct copies_parts parts = {.settings = &r->settings,
                                  .conf = &r->conf,
-                                 .group = SIM_BROKER,
+                                 .group = r->w->broker,
                                  .state_dir = r->state_dir,
                                  .loop = r->loop,
                                  .store = r->store,
@@ -309,11 +311,20 @@ static void open_copies(struct replica *r)
     copies_open(&r->copies, &parts);
 }
 
-/* There are no nameservers, no HTTP port and no backups by request. */
+/* In place of the registrar, it names the nameserver. That finds the replicas by itself. */
+static void raise_in_cluster(const struct front *f, struct front_event *e)
+{
+    const struct replica *r = process_owner(f->loop);
+    if (e->kind == EVENT_NAMESERVER)
+        e->text = SIM_NAMESERVER;
+    r->raise(f, e);
+}
+
+/* There is no registration, no HTTP port and no backup by request. */
 static void start_modules(struct replica *r)
 {
     struct modules *m = &r->modules;
-    struct in_addr ip = {htonl(STORE_IP + r->id)};
+    struct in_addr ip = {htonl(STORE_IP + replica_machine(r))};
     *m = (struct modules){
         .f = {.settings = &r->settings,
               .loop = r->loop,
@@ -322,6 +333,7 @@ static void start_modules(struct replica *r)
               .transport = &r->transport,
               .store = r->store,
               .state = r->state,
+              .cluster_key = r->cluster_key,
               .self = r->id,
               .store_host = {.sin_family = AF_INET, .sin_port = htons(STORE_PORT), .sin_addr = ip},
               .started_ms = clock_wall_ms()},
@@ -329,7 +341,7 @@ static void start_modules(struct replica *r)
         .damage = &r->damage,
         .own_ip = ip,
         .seed = rng_next(&r->w->rng),
-        .group = SIM_BROKER,
+        .group = r->w->broker,
         .checkpoint = &r->checkpoint,
         .copies = &r->copies,
         .restart = replica_rebuild,
@@ -340,6 +352,9 @@ static void start_modules(struct replica *r)
     rc = rc != 0 ? rc : modules_start(m, MODULE_sites, &err);
     rc = rc != 0 ? rc : modules_start(m, MODULE_repair, &err);
     ENSURE(rc == 0);
+    r->raise = m->f.raise;
+    if (r->w->cluster)
+        m->f.raise = raise_in_cluster;
     if (modules_start(m, MODULE_archive, &err) != 0)
         world_fail(r->w, "R8: n%u does not start because of its archive: %s", r->id - 1, err.text);
 }
@@ -350,9 +365,9 @@ void parts_configure(struct replica *r)
     const struct tunables *t = &r->w->tune;
     struct settings *s = &r->settings;
     char root[16];
-    snprintf(root, sizeof root, "/n%u", r->id - 1);
+    snprintf(root, sizeof root, "/n%u", replica_machine(r) - 1);
     conf_init(&r->conf, settings_rows, settings_row_count, s);
-    int rc = conf_set(&r->conf, SIM_BROKER, STR("brokerName"), STR(SIM_BROKER), NULL);
+    int rc = conf_set(&r->conf, SIM_BROKER, STR("brokerName"), str_of(r->w->broker), NULL);
     rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("storePathRootDir"), str_of(root), NULL);
     rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("messageDelayLevel"), STR(SIM_DELAY_LEVELS), NULL);
     if (t->expires) {
@@ -371,8 +386,16 @@ void parts_configure(struct replica *r)
         s->archive.restore_window_ms = INT64_C(12000) * t->wall_speed;
         s->clean_interval_ms = 2000;
     }
+    if (r->w->cluster)
+        rc = rc != 0 ? rc : conf_set(&r->conf, SIM_BROKER, STR("namesrvAddr"), STR(SIM_NAMESERVER), NULL);
+    if (t->has_access_control) {
+        char key[] = "{\"accessKey\":\"cluster\",\"secretKey\":\"the secret of the cluster\"}";
+        rc = rc != 0 ? rc
+                     : cluster_key_new(&(struct cluster_key_settings){.text = key}, &r->cluster_key, NULL);
+        s->authentication = s->authorization = true;
+    }
     ENSURE(rc == 0);
-    s->isolated = true;
+    s->isolated = !r->w->cluster;
     s->http_port = 0; /* A replica that waits for help would open it. */
     s->grpc_port = t->renew_max_ms > 0 ? GRPC_PORT : 0;
     s->renew_max_ms = t->renew_max_ms;
@@ -436,7 +459,7 @@ void parts_run(struct replica *r)
 void parts_close(struct replica *r)
 {
     if (r->state)
-        state_file_close(r->id);
+        state_file_close(replica_machine(r));
     modules_detach(&r->modules);
     copies_stop(&r->copies);
     process_drain(r->loop, "copy");

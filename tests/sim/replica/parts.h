@@ -30,6 +30,7 @@ struct replica {
     bool awaits_checkpoint; /* Its timer runs. */
     struct conf conf;
     struct settings settings;
+    struct cluster_key *cluster_key; /* NULL without access control */
     char state_dir[32];
     struct checkpoint checkpoint;
     struct dl_store *store;
@@ -40,7 +41,8 @@ struct replica {
     struct copies copies;
     struct dl_transport_hooks hooks; /* who hears the network */
     struct modules modules;
-    struct messaging *messaging; /* NULL in a run without gRPC */
+    void (*raise)(const struct front *f, struct front_event *e); /* the table's own */
+    struct messaging *messaging;                                 /* NULL in a run without gRPC */
     struct grpc_server *grpc_server;
     enum dl_rank rank;
     struct damage damage;

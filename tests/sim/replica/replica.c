@@ -75,7 +75,7 @@ void replica_start(struct replica *r)
     r->durable = 0;
     /* The operator's duty when a group of one has grown: with a new disk its founder would found it again. */
     r->newcomer |= r->first.count == 1 && roster_committed(r->w->roster).index > 0;
-    posix_mount(r->id, r->disk, on_renamed, r);
+    posix_mount(replica_machine(r), r->disk, on_renamed, r);
     faults_on_start(r->w, r, installs);
     rot_on_start(r->w->rot, r);
     int rc = parts_open(r, &err);
@@ -176,7 +176,7 @@ void replica_lose_disk(struct replica *r, uint64_t down_us)
     take_down(r, 0.0);
     checks_on_disk_lost(r->w->checks, r);
     fakedisk_free(r->disk);
-    state_file_forget(r->id);
+    state_file_forget(replica_machine(r));
     r->disk = fakedisk_new();
     r->forgotten = r->log_dir = 0;
     world_after(r->w, down_us, on_restart, r, r->incarnation, 0);
@@ -203,7 +203,7 @@ void replica_trust_empty_store(struct replica *r, bool trusts)
 void replica_make_backup(struct replica *r, maker_fn done, void *arg)
 {
     char dir[32];
-    snprintf(dir, sizeof dir, "/n%u/" SIM_BACKUP_DIR, r->id - 1);
+    snprintf(dir, sizeof dir, "/n%u/" SIM_BACKUP_DIR, replica_machine(r) - 1);
     if (replica_paused_us(r) > 0)
         return;
     replica_turn_begin(r);
@@ -397,6 +397,11 @@ dl_peer_t replica_id(const struct replica *r)
     return r->id;
 }
 
+dl_peer_t replica_machine(const struct replica *r)
+{
+    return (dl_peer_t)(r->w->group * SIM_REPLICAS_MAX + r->id);
+}
+
 struct dl_node *replica_node(struct replica *r)
 {
     return r->node;
@@ -458,7 +463,7 @@ struct replica *replica_add(struct world *w)
     configure(r);
     r->disk = fakedisk_new();
     r->loop = process_new(w, &(struct process_hooks){on_job_ran, on_turn_end, r});
-    snprintf(r->state_dir, sizeof r->state_dir, "/n%u/state", id - 1);
+    snprintf(r->state_dir, sizeof r->state_dir, "/n%u/state", replica_machine(r) - 1);
     parts_configure(r);
     r->transport = network_transport(w->network, id);
     return r;
@@ -467,8 +472,9 @@ struct replica *replica_add(struct world *w)
 void replica_free(struct replica *r)
 {
     take_down(r, 1.0);
-    state_file_forget(r->id);
+    state_file_forget(replica_machine(r));
     fakedisk_free(r->disk);
+    cluster_key_free(r->cluster_key);
     conf_release(&r->conf);
     free(r->loop);
     free(r);

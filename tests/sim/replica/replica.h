@@ -52,6 +52,8 @@ bool replica_leads(const struct replica *r);    /* or thinks so */
 bool replica_serves(const struct replica *r);   /* and its own first entry is applied */
 uint64_t replica_incarnation(const struct replica *r);
 dl_peer_t replica_id(const struct replica *r);
+/* Numbers the machines of all groups from 1. In the first group it is the id. */
+dl_peer_t replica_machine(const struct replica *r);
 struct dl_node *replica_node(struct replica *r); /* NULL while down */
 struct state *replica_state(struct replica *r);
 struct dl_store *replica_store(struct replica *r);

@@ -42,13 +42,6 @@ static struct {
     uint64_t verified_us; /* the `well_us` of the round whose end has been verified */
 } bucket;
 
-/* Names and serials would differ between two runs of a seed. */
-STAND_IN(rng_entropy);
-uint64_t __wrap_rng_entropy(void)
-{
-    return bucket.w ? rng_next(&bucket.w->rng) : __real_rng_entropy();
-}
-
 /* ---- faults ---- */
 
 static bool strikes(void)
@@ -396,6 +389,7 @@ void bucket_start(struct world *w)
 {
     static const struct monitor_ops ops = {.on_apply = on_apply, .is_waiting = is_waiting};
     bucket.w = w;
+    world_supply_entropy(w);
     bucket.fault_chance = rng_chance(&w->rng, 0.3) ? 0 : (double)rng_between(&w->rng, 1, 5) / 100;
     bucket.lies = rng_chance(&w->rng, 0.5);
     bucket.loses = rng_chance(&w->rng, 0.5);

@@ -12,7 +12,7 @@
 #include "tests/sim/world/stand_in.h"
 
 #define FIRST_FD   1000000 /* lower descriptors are real ones, such as stderr */
-#define OPEN_MAX   64
+#define OPEN_MAX   192
 #define PATH_BYTES 128
 
 struct mount {
@@ -41,7 +41,7 @@ struct listing {
     uint32_t count, cap, next;
 };
 
-static struct mount mounts[SIM_REPLICAS_MAX];
+static struct mount mounts[SIM_MACHINES_MAX];
 static struct open_file files[OPEN_MAX];
 
 void posix_mount(dl_peer_t id, struct fakedisk *disk, void (*renamed)(void *arg), void *arg)

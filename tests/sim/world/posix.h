@@ -9,8 +9,8 @@
 #include "tests/lib/fakedisk.h"
 #include "tests/sim/world/world.h"
 
-/* For a process that starts: this is its disk, whose root is set, and it has no open files. `renamed` is called
- * after each rename(2). */
+/* For a process that starts on machine `id` (replica_machine): this is its disk, whose root is set, and it has no
+ * open files. `renamed` is called after each rename(2). */
 void posix_mount(dl_peer_t id, struct fakedisk *disk, void (*renamed)(void *arg), void *arg);
 
 #endif

@@ -8,6 +8,7 @@
 #include "common/net/conn_thread.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/replica/parts.h"
+#include "tests/sim/world/dialing.h"
 #include "tests/sim/world/pipe.h"
 #include "tests/sim/world/process.h"
 #include "tests/sim/world/stand_in.h"
@@ -17,13 +18,15 @@
 
 /* Events may point to its pipes, so one that has ended is not freed but used again. */
 struct conn {
+    struct conn_head kind; /* first */
     LIST_ENTRY(conn) link;
     struct sockets *all;
     uint64_t id;
     union addr peer;
     struct replica *server; /* NULL: its side is closed. */
     const struct conn_ops *ops;
-    bool is_closing; /* The server is being told of its end. */
+    bool is_closing; /* The server is being told of its end, or will be. */
+    bool is_paused;  /* The server reads nothing. */
     socket_fn fn;    /* NULL: the client's side is closed. */
     void *arg;
     struct pipe to_server, to_client;
@@ -73,6 +76,8 @@ static uint64_t deliver_to_server(void *arg, const struct parcel *p)
     struct replica *r = c->server;
     if (replica_paused_us(r) > 0)
         return replica_paused_us(r);
+    if (c->is_paused)
+        return DELAY_MAX_US;
     replica_turn_begin(r);
     if (p->frame)
         c->ops->on_frame(c, p->frame->data, p->frame->len);
@@ -94,6 +99,10 @@ void sockets_on_end(struct sockets *s, const struct replica *r)
 STAND_IN(conn_write_buf);
 void __wrap_conn_write_buf(struct conn *c, struct buf *b)
 {
+    if (c->kind.is_dialed) {
+        dialed_write(c, b);
+        return;
+    }
     b = frame_join(c->head, b);
     c->head = NULL;
     if (b->len < sizeof(uint32_t) + get_be32(b->data))
@@ -113,7 +122,28 @@ void __wrap_conn_write(struct conn *conn, const void *data, size_t len)
 STAND_IN(conn_close);
 void __wrap_conn_close(struct conn *c)
 {
-    world_fail(c->all->w, "L1: n%u closes the connection of a well-behaved client", c->server->id - 1);
+    if (c->kind.is_dialed)
+        dialed_close(c);
+    else
+        world_fail(c->all->w, "L1: n%u closes the connection of a well-behaved client", c->server->id - 1);
+}
+
+/* Access control closes a connection that names no user in time, for instance because of a partition. */
+STAND_IN(conn_close_after_write);
+void __wrap_conn_close_after_write(struct conn *c)
+{
+    if (!c->all->w->tune.has_access_control)
+        __wrap_conn_close(c);
+    c->is_closing = true;
+    c->is_paused = false;
+    pipe_clear(&c->to_server);
+    write_to(&c->to_server, NULL);
+}
+
+STAND_IN(conn_pause);
+void __wrap_conn_pause(struct conn *c, bool paused)
+{
+    c->is_paused = paused;
 }
 
 STAND_IN(conn_by_id);
@@ -229,6 +259,7 @@ struct conn *socket_open(struct sockets *s, struct replica *r, const struct conn
     c->peer.v4 = (struct sockaddr_in){
         .sin_family = AF_INET, .sin_port = htons((uint16_t)c->id), .sin_addr.s_addr = htonl(CLIENT_IP)};
     c->server = r;
+    c->is_paused = false;
     c->fn = fn;
     c->arg = arg;
     c->ops = ops;

@@ -28,7 +28,7 @@ static struct opened {
     struct memory_checkpoint *memory;
     ino_t file;
     bool rotten;
-} opened[SIM_REPLICAS_MAX];
+} opened[SIM_MACHINES_MAX];
 
 /* ---- damage ---- */
 
@@ -175,7 +175,8 @@ int __wrap_checkpoint_lmdb_open(const char *dir, const char *group, dl_peer_t se
 {
     char path[FILES_PATH_MAX];
     struct stat st;
-    (void)group;
+    struct opened *o = &opened[strtoul(dir + strlen("/n"), NULL, 10)];
+    (void)group, (void)self;
     path_join(path, dir, NAME);
     int rc = stat(path, &st) == 0 && st.st_size > 0 ? 0 : make(dir, path, err);
     if (rc != 0)
@@ -183,11 +184,11 @@ int __wrap_checkpoint_lmdb_open(const char *dir, const char *group, dl_peer_t se
     int fd = open(path, O_RDONLY);
     if (fd < 0)
         return err_set(err, ERR_IO, "%s: %s", path, strerror(errno));
-    rc = load(fd, path, &opened[self - 1], err);
+    rc = load(fd, path, o, err);
     close(fd);
     if (rc == 0)
-        memory_checkpoint_refuse(opened[self - 1].memory, 0); /* after state_file_close */
-    *out = memory_checkpoint_door(opened[self - 1].memory);
+        memory_checkpoint_refuse(o->memory, 0); /* after state_file_close */
+    *out = memory_checkpoint_door(o->memory);
     out->copy = copy;
     out->scrub = scrub;
     out->scrub_block = scrub_block;

@@ -4,6 +4,7 @@
  * A checkpoint is one in memory (tests/lib/memory_checkpoint.h), whose writes are atomic and durable. It belongs to
  * the file data.mdb in its directory, so it is renamed, replaced and lost with that file. The file itself holds what
  * the checkpoint began with: nothing, or the pairs and blocks of a snapshot, with a checksum.
+ * Each `id` is that of a machine (replica_machine).
  */
 #ifndef TESTS_SIM_STATE_FILE_H
 #define TESTS_SIM_STATE_FILE_H

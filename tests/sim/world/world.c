@@ -10,6 +10,7 @@
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/expiry.h"
 #include "tests/sim/clients/clients.h"
+#include "tests/sim/world/stand_in.h"
 
 #define HEAP_MAX          4000000u
 #define SAME_TIME_MAX     100000u /* events */
@@ -33,6 +34,20 @@ struct allocation {
     struct allocation *next;
     max_align_t bytes[];
 };
+
+static struct world *entropy_source;
+
+/* Names, serials and nonces would differ between two runs of a seed. */
+STAND_IN(rng_entropy);
+uint64_t __wrap_rng_entropy(void)
+{
+    return entropy_source ? rng_next(&entropy_source->rng) : __real_rng_entropy();
+}
+
+void world_supply_entropy(struct world *w)
+{
+    entropy_source = w;
+}
 
 static bool earlier(const struct event *x, const struct event *y)
 {
@@ -85,6 +100,11 @@ bool world_step(struct world *w)
     return !world_failed(w);
 }
 
+uint64_t world_next_us(const struct world *w)
+{
+    return w->heap_count > 0 ? w->heap[0].at_us : NEVER;
+}
+
 bool world_failed(const struct world *w)
 {
     return w->failure[0] != '\0';
@@ -106,6 +126,8 @@ void world_note(struct world *w, const char *fmt, ...)
     if (!w->verbose)
         return;
     printf("%10.6f ", (double)w->now_us / SECOND);
+    if (w->cluster)
+        printf("%s: ", w->broker);
     va_start(args, fmt);
     vprintf(fmt, args);
     va_end(args);
@@ -213,7 +235,7 @@ static void make_long(struct tunables *t)
 
 void world_init(struct world *w, uint64_t seed, bool is_long)
 {
-    *w = (struct world){.seed = seed};
+    *w = (struct world){.seed = seed, .broker = SIM_BROKER};
     rng_seed(&w->rng, seed);
     draw(w);
     if (is_long)
@@ -228,6 +250,22 @@ void world_init(struct world *w, uint64_t seed, bool is_long)
         w->tune.standbys = odds(&w->rng, 0.7) ? 3 : (uint32_t)rng_between(&w->rng, 1, 2);
     if (!is_long && seed % PRODUCERS_AWAY_EVERY == 2)
         w->tune.producers_away_us = PRODUCERS_AWAY_US;
+}
+
+/* Groups are small and keep their whole log. Faults are rarer, because a move needs two groups that work. */
+void world_init_group(struct world *w, uint64_t seed, struct sim_cluster *cluster, uint32_t group)
+{
+    static const char *const brokers[SIM_GROUPS_MAX] = {"a", "b", "c"};
+    struct tunables *t = &w->tune;
+    *w = (struct world){.seed = seed, .cluster = cluster, .group = group, .broker = brokers[group]};
+    rng_seed(&w->rng, seed + ((uint64_t)(group + 1) << 48));
+    draw(w);
+    t->replicas = t->replicas == 3 ? 3 : 1;
+    t->preferred = t->preferred <= t->replicas ? t->preferred : DL_NOBODY;
+    t->window_entries = 1024;
+    t->trim = false;
+    t->fault_every_us *= 2;
+    t->change_us *= 2;
 }
 
 /* Faults that cost a replica its log would add to a disaster, and need an operator. */
@@ -253,4 +291,5 @@ void world_release(struct world *w)
     for (struct allocation *a; (a = w->allocations); free(a))
         w->allocations = a->next;
     free(w->heap);
+    entropy_source = NULL;
 }

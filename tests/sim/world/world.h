@@ -12,7 +12,9 @@
 #include "common/base/rng.h"
 #include "dledger/core/types.h"
 
-#define SIM_REPLICAS_MAX 12 /* machines in one run; a new member has a new id */
+#define SIM_REPLICAS_MAX 12 /* machines of one group; a new member has a new id */
+#define SIM_GROUPS_MAX   3  /* broker groups in one run (cluster.h) */
+#define SIM_MACHINES_MAX (SIM_GROUPS_MAX * SIM_REPLICAS_MAX)
 #define MS               1000ull
 #define SECOND           (1000 * MS)
 #define SIM_EPOCH_MS     3600000ull /* wall clock when a run begins: so late that the state notes the log's age */
@@ -26,6 +28,8 @@
 #define SIM_GROUP          "g"
 #define SIM_LATER_TOPIC    "later"
 #define SIM_PRODUCER_GROUP "producers"
+#define SIM_ADMIN          "admin"
+#define SIM_ADMIN_SECRET   "secret-of-admin"
 
 #define SIM_DELAY_LEVELS "1s 1s 1s 2s" /* messageDelayLevel */
 #define SIM_LOCK_MS      3000u         /* lockLiveTimeMs */
@@ -67,6 +71,7 @@ struct tunables {
         disk_loss, rot;
     uint32_t scrub_pause_ms;
     bool disasters; /* The history is replaced now and then; only the clients of running.h take part. */
+    bool has_access_control; /* All clients sign as SIM_ADMIN. */
     bool async_flush;
     uint32_t sync_ms;      /* ... with this flushIntervalCommitLog */
     double lazy;           /* ... and this share of messages that are not strict */
@@ -116,7 +121,11 @@ struct tunables {
     X(standbys_added) X(voters_demoted) X(batches_fetched) X(batches_relayed) X(batches_streamed) X(promotions) \
     X(rot_in_records) X(rot_in_heads) X(rot_in_index_files) X(rot_in_hard_state) \
     X(rot_in_blocks) X(rot_in_checkpoints) X(rot_in_snapshots) X(damaged_batches_cut) \
-    X(records_copied) X(blocks_copied) X(starts_refused) X(states_set_aside) X(logs_set_aside) X(refilled)
+    X(records_copied) X(blocks_copied) X(starts_refused) X(states_set_aside) X(logs_set_aside) X(refilled) \
+    X(group_partitions) X(nameserver_partitions) X(groups_down) X(group_connections) X(group_resets) \
+    X(own_changes) X(shares) X(shares_incomplete) X(changes_merged) X(revocations_merged) X(access_conflicts) \
+    X(queues_moved) X(moves_refused) X(moves_interrupted) X(static_acks) X(static_forwarded) \
+    X(static_repeats_moved) X(static_pulled) X(pieces_crossed)
 /* clang-format on */
 
 struct counters {
@@ -128,6 +137,9 @@ struct counters {
 struct event;
 struct world {
     uint64_t seed, now_us, end_us;
+    struct sim_cluster *cluster; /* NULL: this group is alone. */
+    uint32_t group;              /* its number in the cluster */
+    const char *broker;          /* brokerName */
     struct rng rng;
     struct tunables tune;
     struct counters count;
@@ -193,6 +205,10 @@ typedef void (*event_fn)(void *arg, uint64_t a, uint64_t b);
 void world_init(struct world *w, uint64_t seed, bool is_long);
 /* After world_init: turns the run into one with disasters. */
 void world_add_disasters(struct world *w);
+/* In place of world_init, for one group of a cluster. */
+void world_init_group(struct world *w, uint64_t seed, struct sim_cluster *cluster, uint32_t group);
+/* Until world_release, rng_entropy draws from this world. */
+void world_supply_entropy(struct world *w);
 void world_release(struct world *w);
 /* Returns zeroed memory, which world_release frees. */
 void *world_alloc(struct world *w, size_t bytes);
@@ -200,6 +216,8 @@ void *world_alloc(struct world *w, size_t bytes);
 void world_after(struct world *w, uint64_t delay_us, event_fn fn, void *arg, uint64_t a, uint64_t b);
 /* Let the next thing happen; false when nothing is left, the end is reached or something has failed. */
 bool world_step(struct world *w);
+/* Returns the time of the next event, or NEVER. */
+uint64_t world_next_us(const struct world *w);
 /* A rule was broken: remember the first one. */
 void world_fail(struct world *w, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void world_note(struct world *w, const char *fmt, ...)
