@@ -4,7 +4,7 @@
 
 #include "admin/messages/scan.h"
 
-/* Visits the group's timers and undecided transactions of a topic, or with NULL of all, as PARKED_LIST describes them. */
+/* Visits the group's timers and undecided transactions of a topic (NULL: all), as PARKED_LIST describes them. */
 typedef int waiting_visit(void *arg, const char *group, const struct json *message, struct err *err);
 int waiting_list(struct site site, const struct route_broker *group, const char *topic, waiting_visit *visit,
                  void *arg, struct err *err) MUSTCHECK;

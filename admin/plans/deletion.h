@@ -34,8 +34,8 @@ struct deletion {
  * how many messages queues have. For an absent member, all numbers are unknown. */
 int deletion_ask(struct plan *p, const char *broker, struct deletion *list, uint32_t count,
                  struct err *err) MUSTCHECK;
-/* Adds to the answers about whole topics the messages that wait for their time or their transaction. Only a key with Get
- * on the cluster can see those. */
+/* Adds to the answers about whole topics the messages that wait for their time or their transaction. Only a key with
+ * Get on the cluster can see those. */
 void deletion_add_waiting(struct plan *p, const char *broker, struct deletion *list, uint32_t count);
 /* Answers a question from the number of messages in its queues, for want of the broker's own answer. */
 void deletion_assume(struct deletion *d, int64_t stored);
