@@ -10,7 +10,7 @@
 #include "admin/figure.h"
 #include "admin/site.h"
 #include "common/auth/exposure.h"
-#include "common/protocol/replica_status.h"
+#include "common/status/replica_status.h"
 #include "common/vitals.h"
 
 /* clang-format off */

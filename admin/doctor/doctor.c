@@ -6,8 +6,8 @@
 #include "admin/doctor/doctor_checks.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
-#include "common/protocol/quorum.h"
 #include "common/runtime/descriptors.h"
+#include "common/status/quorum.h"
 
 #define HOUR_MS                   INT64_C(3600000)
 #define DAY_MS                    (24 * HOUR_MS)

@@ -5,7 +5,7 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#include "common/protocol/quorum.h"
+#include "common/status/quorum.h"
 
 struct exam {
     const struct group_facts *group;

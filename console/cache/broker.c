@@ -5,7 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "common/protocol/quorum.h"
+#include "common/status/quorum.h"
 
 #define IN_STEP_SILENT_MS 3000.0
 

@@ -7,7 +7,7 @@
 
 #include "admin/figure.h"
 #include "client/route/route.h"
-#include "common/protocol/replica_status.h"
+#include "common/status/replica_status.h"
 
 #define TERMS_MAX      64u /* the newest are kept */
 #define REPLICA_ID_MAX 24u /* bytes with the NUL */

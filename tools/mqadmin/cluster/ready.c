@@ -4,7 +4,7 @@
 
 #include "admin/status.h"
 #include "common/base/clock.h"
-#include "common/protocol/quorum.h"
+#include "common/status/quorum.h"
 #include "tools/mqadmin/cli/report.h"
 
 #define EXIT_NO        3

@@ -6,7 +6,7 @@
 #include "broker/protocols/remoting/admin/raft_status.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/quorum.h"
+#include "common/status/quorum.h"
 
 #define ASK_MS           2000u
 #define STATUS_NODES_MAX 2000u

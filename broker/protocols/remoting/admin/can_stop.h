@@ -1,7 +1,7 @@
 /*
  * can_stop.h - may this replica be stopped now without its group losing the quorum? Only the leader knows how far the
  * others are, so a follower asks it for its RAFT_STATUS, which leaders of every release answer. The rule is in
- * common/protocol/quorum.h. The answer reserves nothing: two replicas that ask at once may both hear yes. Loop thread.
+ * common/status/quorum.h. The answer reserves nothing: two replicas that ask at once may both hear yes. Loop thread.
  */
 #ifndef BROKER_FRONT_CAN_STOP_H
 #define BROKER_FRONT_CAN_STOP_H

@@ -5,7 +5,7 @@
 #ifndef COMMON_QUORUM_H
 #define COMMON_QUORUM_H
 
-#include "common/protocol/replica_status.h"
+#include "common/status/replica_status.h"
 
 #define QUORUM_TEXT_MAX       400u
 #define QUORUM_STANDBY_LAG_MS 30000 /* The tools report a standby that lags more. */

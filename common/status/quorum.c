@@ -1,5 +1,5 @@
 /* quorum.c - counts the healthy voters of a group; see quorum.h. */
-#include "common/protocol/quorum.h"
+#include "common/status/quorum.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "common/protocol/quorum.h"
+#include "common/status/quorum.h"
 
 /* A group has a letter for each member, and n0 leads. V is a healthy voter and L a healthy learner. In lower case they
  * do not answer. */

@@ -1,5 +1,5 @@
 /* replica_status.c - reads the answer to RAFT_STATUS; see replica_status.h. */
-#include "common/protocol/replica_status.h"
+#include "common/status/replica_status.h"
 
 #define SILENT_MS 1000
 /* For a leader of an earlier release, which does not say who has caught up. */
