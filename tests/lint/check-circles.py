@@ -46,8 +46,10 @@ def arrows(units):
             homes[name].append(u)
 
     def home(name, user):
-        """Several programs may define one name; the definition nearest to its user is meant."""
-        return max(homes.get(name) or [user], key=lambda u: len(os.path.commonprefix([u, user])))
+        """Several programs may define one name; of those that its user links, the nearest is meant."""
+        linked = {layer[user].group, *layer[user].allowed}
+        return max(homes.get(name) or [user],
+                   key=lambda u: (layer[u].group in linked, len(os.path.commonprefix([u, user]))))
 
     knows = {u: {} for u in units}
     for u in units:
