@@ -1,6 +1,7 @@
 /*
- * listing.h - all topics (21) or all groups (201) of a broker, read page by page (broker/protocols/remoting/admin/paging.h).
- * RocketMQ and our earlier releases do not know our cursor, and answer with the whole list at once.
+ * listing.h - all topics (21) or all groups (201) of a broker, read page by page
+ * (broker/protocols/remoting/admin/paging.h). RocketMQ and our earlier releases do not know our cursor, and answer with
+ * the whole list at once.
  */
 #ifndef CLIENT_ADMIN_LISTING_H
 #define CLIENT_ADMIN_LISTING_H

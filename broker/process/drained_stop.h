@@ -1,5 +1,6 @@
 /*
- * drained_stop.h - SIGUSR1 drains this replica (broker/pipeline/replica/replica_drain.h), and then stops it as SIGTERM does.
+ * drained_stop.h - SIGUSR1 drains this replica (broker/pipeline/replica/replica_drain.h), and then stops it as SIGTERM
+ * does.
  *
  * A service manager needs no key or certificate for that. A signal cannot be refused, so a replica that the quorum
  * needs stops without a drain. With a group address, or as the only replica, it stops at once. Loop thread.

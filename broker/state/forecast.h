@@ -1,10 +1,10 @@
 /*
  * forecast.h - which queue offsets the messages will get that are in the leader's log and not applied yet.
  *
- * An `async` sender is told its offset before the entry is committed (broker/pipeline/request/gate_async.c). The forecast goes
- * through the log ahead of apply and counts the messages of each queue. It never guesses: at an entry whose outcome
- * only apply knows it stops until that one is applied. Examples: a message that may be a repetition, delayed messages
- * that are delivered, a topic that is changed. It changes nothing in the state. Loop thread.
+ * An `async` sender is told its offset before the entry is committed (broker/pipeline/request/gate_async.c). The
+ * forecast goes through the log ahead of apply and counts the messages of each queue. It never guesses: at an entry
+ * whose outcome only apply knows it stops until that one is applied. Examples: a message that may be a repetition,
+ * delayed messages that are delivered, a topic that is changed. It changes nothing in the state. Loop thread.
  */
 #ifndef BROKER_STATE_FORECAST_H
 #define BROKER_STATE_FORECAST_H

@@ -390,8 +390,8 @@ uint64_t state_offset_to_load(const struct state *s, const struct topic *t, uint
 /* Returns true if this message is read from the archive. It can be false until its local index block is loaded. */
 bool state_is_archived(const struct state *s, struct str topic, uint32_t queue_id, uint64_t offset);
 /* Bounds of a queue: its messages have offsets min..max-1. `min` is the `low` of state_offset_at for position 0: right
- * after a deletion or a start it can be up to 169 too low, until its block is loaded (broker/storage/retention/min_offsets.h).
- * ERR_NOT_FOUND: no such topic or queue. */
+ * after a deletion or a start it can be up to 169 too low, until its block is loaded
+ * (broker/storage/retention/min_offsets.h). ERR_NOT_FOUND: no such topic or queue. */
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
                        uint64_t *max) MUSTCHECK;
 /* Returns the sum of the end offsets of the read queues from this one on. */

@@ -108,7 +108,8 @@ const char *response_code_name(int code);
 #define SYS_COMMIT      8
 #define SYS_ROLLBACK    12
 
-/* Fields of QUERY_MESSAGE. The second is ours: where in the log a page begins (broker/protocols/remoting/handle_query.c). */
+/* Fields of QUERY_MESSAGE. The second is ours: where in the log a page begins
+ * (broker/protocols/remoting/handle_query.c). */
 #define FIELD_UNIQUE_KEY "_UNIQUE_KEY_QUERY"
 #define FIELD_BEFORE     "lmqBefore"
 /* A request with the first accepts a page that omits unreadable objects of the archive. The second has the cause. */

@@ -1,11 +1,13 @@
-/* grpc_fields.h - our fields in the remoting requests that the gRPC listener makes of its calls (broker/protocols/grpc). */
+/* grpc_fields.h - our fields in the remoting requests that the gRPC listener makes of its calls
+ * (broker/protocols/grpc). */
 #ifndef COMMON_GRPC_FIELDS_H
 #define COMMON_GRPC_FIELDS_H
 
 /* It is true in a heartbeat's body for a gRPC client, and in a route request for such a client. A POP_MESSAGE with
  * it gets RC_ILLEGAL_OPERATION if its group consumes lite topics, which the listener's replica may not know. */
 #define FIELD_GRPC "lmqGrpc"
-/* In a send without a queue: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY (broker/messaging/produce/typed_send.h). */
+/* In a send without a queue: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY
+ * (broker/messaging/produce/typed_send.h). */
 #define FIELD_MESSAGE_TYPE "lmqMessageType"
 /* In such a send: its queue, if the listener has chosen among those of several broker groups. */
 #define FIELD_CHOSEN_QUEUE "lmqQueueId"

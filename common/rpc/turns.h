@@ -12,9 +12,9 @@
  * the oldest. Example: messages 1 2 3 are with the old leader, 1 is stored, 2 and 3 are not. If 4 left for the new
  * leader at once, it would be stored before 2.
  *
- * Used on both sides: by a broker for the writes of each client connection (broker/pipeline/request/connections.c), and by the
- * client for its messages to each broker group (client/rpc/line.c). A pure data structure: no clock, no socket. One
- * thread.
+ * Used on both sides: by a broker for the writes of each client connection (broker/pipeline/request/connections.c), and
+ * by the client for its messages to each broker group (client/rpc/line.c). A pure data structure: no clock, no socket.
+ * One thread.
  */
 #ifndef COMMON_TURNS_H
 #define COMMON_TURNS_H

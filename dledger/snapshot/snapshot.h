@@ -17,8 +17,8 @@
  *   ...
  *   end 01234567                          CRC32C of all before this line
  *
- * Brokers make snapshots (broker/storage/snapshot/snapshot_make.h), fetch them (catch_up.h) and start with them (install.h).
- * Tools use reader.h and writer.h. Any thread; what has a pace waits for the disk.
+ * Brokers make snapshots (broker/storage/snapshot/snapshot_make.h), fetch them (catch_up.h) and start with them
+ * (install.h). Tools use reader.h and writer.h. Any thread; what has a pace waits for the disk.
  */
 #ifndef DLEDGER_SNAPSHOT_SNAPSHOT_H
 #define DLEDGER_SNAPSHOT_SNAPSHOT_H

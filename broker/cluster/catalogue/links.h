@@ -1,9 +1,9 @@
 /*
  * links.h - requests to other broker groups, which are named by brokerName.
  *
- * The addresses come from a nameserver (broker/pipeline/creation/route_lookup.h). There is one connection to each group, so
- * requests arrive in the order of the calls. It leads to any replica that reaches its leader. Requests wait until a
- * probe has shown that, so one that fails with ERR_NO_ROUTE has surely not been sent. Loop thread.
+ * The addresses come from a nameserver (broker/pipeline/creation/route_lookup.h). There is one connection to each
+ * group, so requests arrive in the order of the calls. It leads to any replica that reaches its leader. Requests wait
+ * until a probe has shown that, so one that fails with ERR_NO_ROUTE has surely not been sent. Loop thread.
  */
 #ifndef BROKER_CLUSTER_LINKS_H
 #define BROKER_CLUSTER_LINKS_H

@@ -2,7 +2,8 @@
  * outbox.c - forwards the timers and transactions of queues that have moved.
  *
  * A delayed or half message stays on the group that has taken it. If its logical queue is elsewhere when it becomes
- * visible, it is stored in TOPIC_OUTBOX (broker/pipeline/message/parking.h). The leader reads that topic like a consumer:
+ * visible, it is stored in TOPIC_OUTBOX (broker/pipeline/message/parking.h). The leader reads that topic like a
+ * consumer:
  *
  *   read a batch --> STATIC_APPEND to the owner --> commit the offset behind what it has stored
  *

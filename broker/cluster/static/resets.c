@@ -1,8 +1,8 @@
 /*
  * resets.c - makes a running consumer follow an operator's reset across the pieces of a queue.
  *
- * Each piece is reset and guarded by itself (broker/messaging/consume/guard.h). Those before the new logical offset get their
- * end, and those behind it 0:
+ * Each piece is reset and guarded by itself (broker/messaging/consume/guard.h). Those before the new logical offset get
+ * their end, and those behind it 0:
  *
  *   pieces            0..811      10000..10069      20000..
  *   reset to 10005    812         5                 0

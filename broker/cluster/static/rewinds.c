@@ -6,9 +6,9 @@
  *   lost history      0 ........ 900      10000 ... 10005
  *   new history       0 .. 811, 812       10000 ...           812 is new
  *
- * The offsets 900 and 10005 both lead to the second piece, whose own check (broker/messaging/consume/rewind.h) goes back only to
- * 10000. So when a pull enters a piece, the piece before it first judges the consumer as if it stood at its end.
- * That piece's group need not be the restored one, because each move passes the check on (handover.h).
+ * The offsets 900 and 10005 both lead to the second piece, whose own check (broker/messaging/consume/rewind.h) goes
+ * back only to 10000. So when a pull enters a piece, the piece before it first judges the consumer as if it stood at
+ * its end. That piece's group need not be the restored one, because each move passes the check on (handover.h).
  */
 #include "broker/cluster/static/private.h"
 #include "broker/messaging/consume/rewind.h"

@@ -52,7 +52,8 @@ uint32_t static_lock_queue(const struct topic *t, struct client_library client, 
 /* Puts the logical queue and offset into the response to a send with pending.logical. */
 void static_describe_send(const struct pending *p, const struct send_result *result,
                           struct send_response *response);
-/* Returns true if a FIFO group must get nothing from this physical queue yet. EVENT_STATIC_PROGRESS says when to ask again. */
+/* Returns true if a FIFO group must get nothing from this physical queue yet. EVENT_STATIC_PROGRESS says when to ask
+ * again. */
 bool static_holds_back(struct statics *statics, struct str group, const struct topic *t, uint32_t queue_id);
 
 /* Proposes CMD_HALF_END for a kept request, whose message `m` goes to the outbox, and answers when the queue's owner

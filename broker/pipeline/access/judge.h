@@ -2,8 +2,8 @@
  * judge.h - the verdict on one request: who has signed it, and whether that user's rules meet all its needs.
  *
  * The judge goes by the accounts as they are now. Whether they are recent enough is for its caller to say
- * (broker/pipeline/admission/admission.h). It keeps each user's prepared key, so judging a send or a pull allocates nothing.
- * Loop thread.
+ * (broker/pipeline/admission/admission.h). It keeps each user's prepared key, so judging a send or a pull allocates
+ * nothing. Loop thread.
  */
 #ifndef BROKER_ACCESS_JUDGE_H
 #define BROKER_ACCESS_JUDGE_H

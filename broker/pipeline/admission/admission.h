@@ -1,6 +1,7 @@
 /*
  * admission.h - access control at work: each request from a client's connection is judged here, before the gate and at
- * the replica to which the client is connected. docs/security/acl.md has the rules, broker/pipeline/access/judge.h the verdicts.
+ * the replica to which the client is connected. docs/security/acl.md has the rules, broker/pipeline/access/judge.h the
+ * verdicts.
  *
  *   allowed, by a table that was up to date within aclStaleMs ........ it goes on
  *   refused, by a table that was up to date after it came ............ code 16, which clients take as final

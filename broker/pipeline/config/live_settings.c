@@ -27,7 +27,8 @@ static const char *const live_keys[] = {
     /* producers */
     "transactionTimeOut", "transactionCheckInterval", "transactionCheckMax", "transactionOutcomesKept",
     "deduplicationWindow",
-    /* where the group is known. A restore must drop any setting with an address: broker/pipeline/replica/detachment.h */
+    /* where the group is known. A restore must drop any setting with an address:
+     * broker/pipeline/replica/detachment.h */
     LIVE_NAMESERVERS,
     /* monitoring */
     "metricsSeriesMax", "logLevel"};

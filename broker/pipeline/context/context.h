@@ -1,6 +1,6 @@
 /*
- * context.h - what nearly all modules need. A module gets the other modules that it uses when it starts, from its row in
- * broker/process/modules.def, and reaches those above it only with events.
+ * context.h - what nearly all modules need. A module gets the other modules that it uses when it starts, from its row
+ * in broker/process/modules.def, and reaches those above it only with events.
  *
  * A handler never writes topic, offset, lock or message state: it proposes an entry (gate.h), and the client is
  * answered when that was applied. It reads state through broker/state/state.h. Everything here is on the loop

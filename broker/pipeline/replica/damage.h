@@ -34,8 +34,8 @@ struct damage {
     char last_repair[ERR_TEXT_MAX + 64];
     uint64_t scrubbed_bytes, scrub_passes;
     enum damage_plan plan;
-    /* Why the snapshot that this replica needs does not fit on its disk (broker/storage/snapshot/catch_up.h), or "". It is no
-     * damage. */
+    /* Why the snapshot that this replica needs does not fit on its disk (broker/storage/snapshot/catch_up.h), or "". It
+     * is no damage. */
     char no_room[ERR_TEXT_MAX];
     bool log_is_in_the_way; /* The snapshot would fit without this replica's log. */
 };

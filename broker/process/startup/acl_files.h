@@ -1,6 +1,6 @@
 /*
- * acl_files.h - finds, reads and watches the files of ACL 1.0 (broker/pipeline/access/plain_acl.h), as a second source of
- * accounts for the judge.
+ * acl_files.h - finds, reads and watches the files of ACL 1.0 (broker/pipeline/access/plain_acl.h), as a second source
+ * of accounts for the judge.
  *
  * A worker looks at the files twice a second. It reads them when they have changed and two looks have found them the
  * same, because half a YAML file is often valid YAML. All files are taken together or not at all: if one is broken, or

@@ -15,8 +15,8 @@ struct identity {
     struct in_addr own_ip;     /* brokerIP1, as far as IPv4 can say it (own_address.h) */
 };
 
-/* Reads `conf`, the table behind f->settings. Fills `id`, which must be all zero, f->store_host, f->address, and brokerName if it
- * is not set. ERR_INVALID names the setting that is wrong. */
+/* Reads `conf`, the table behind f->settings. Fills `id`, which must be all zero, f->store_host, f->address, and
+ * brokerName if it is not set. ERR_INVALID names the setting that is wrong. */
 int identity_read(struct front *f, struct conf *conf, struct identity *id, struct err *err) MUSTCHECK;
 /* Call this once the store is locked and its state is open, before any part has used the name. Without brokerName it
  * takes the name that the store has, so that a new host name changes nothing. It waits for the disk. */

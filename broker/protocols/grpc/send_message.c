@@ -1,9 +1,10 @@
 /*
  * send_message.c - turns SendMessage into one remoting send, so a batch is stored whole or not at all.
  *
- * The leader checks the message's type against the topic's and chooses the queue (broker/messaging/produce/typed_send.h), because
- * a follower may not know the topic yet. SDKs spread a lite topic over all broker groups, so its messages are passed
- * on to one of them, as by RocketMQ's proxy. With PLACEMENT_PROXY_CLUSTER the same holds for a message group.
+ * The leader checks the message's type against the topic's and chooses the queue
+ * (broker/messaging/produce/typed_send.h), because a follower may not know the topic yet. SDKs spread a lite topic over
+ * all broker groups, so its messages are passed on to one of them, as by RocketMQ's proxy. With PLACEMENT_PROXY_CLUSTER
+ * the same holds for a message group.
  */
 #include "broker/messaging/produce/typed_send.h"
 #include "broker/pipeline/config/settings.h"

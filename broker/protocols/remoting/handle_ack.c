@@ -1,4 +1,5 @@
-/* handle_ack.c - the remoting form of the operations in broker/messaging/pop/ack.h; common/protocol/pop.h has the fields. */
+/* handle_ack.c - the remoting form of the operations in broker/messaging/pop/ack.h; common/protocol/pop.h has the
+ * fields. */
 #include "broker/messaging/consume/failures.h"
 #include "broker/messaging/lite/lite.h"
 #include "broker/messaging/pop/ack.h"

@@ -1,4 +1,5 @@
-/* handle_pop.c - the remoting form of the operations in broker/messaging/pop/pop.h; common/protocol/pop.h has the fields. */
+/* handle_pop.c - the remoting form of the operations in broker/messaging/pop/pop.h; common/protocol/pop.h has the
+ * fields. */
 #include "broker/messaging/pop/pop.h"
 #include "broker/messaging/pop/reconsume_times.h"
 #include "broker/protocols/remoting/handlers.h"

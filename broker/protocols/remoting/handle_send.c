@@ -1,4 +1,5 @@
-/* handle_send.c - the remoting form of the send operation (broker/messaging/produce/send.h): codes 10, 310 and 320 (batch). */
+/* handle_send.c - the remoting form of the send operation (broker/messaging/produce/send.h): codes 10, 310 and 320
+ * (batch). */
 #include "broker/protocols/remoting/handle_send.h"
 
 #include "broker/cluster/static/static.h"

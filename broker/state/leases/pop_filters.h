@@ -1,7 +1,8 @@
 /*
  * pop_filters.h - the filters with which a group pops a topic, kept for the next leader (CMD_POP_FILTERS_PUT).
  *
- * Only broker/messaging/pop/group_filters.c interprets the bytes. A record goes with its topic and its group. Loop thread.
+ * Only broker/messaging/pop/group_filters.c interprets the bytes. A record goes with its topic and its group. Loop
+ * thread.
  */
 #ifndef BROKER_STATE_LEASES_POP_FILTERS_H
 #define BROKER_STATE_LEASES_POP_FILTERS_H

@@ -1,8 +1,8 @@
 /*
  * peer_groups.h - how far each other broker group has been asked for the consumer groups of our topics.
  *
- * Topic uids only grow, so one number for each peer tells it. broker/cluster/registration/introducer.h asks, and proposes
- * CMD_PEER_GROUP_PUT. Loop thread; pointers are lent until the next state_apply.
+ * Topic uids only grow, so one number for each peer tells it. broker/cluster/registration/introducer.h asks, and
+ * proposes CMD_PEER_GROUP_PUT. Loop thread; pointers are lent until the next state_apply.
  */
 #ifndef BROKER_STATE_READERS_PEER_GROUPS_H
 #define BROKER_STATE_READERS_PEER_GROUPS_H

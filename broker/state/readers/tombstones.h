@@ -2,8 +2,8 @@
  * tombstones.h - deleted topics and light queues whose readers may still be running.
  *
  * A queue that is created again under its name begins at offset 0, while a reader still holds an offset of the deleted
- * one. For that reader the history has changed, and broker/messaging/consume/rewind.h checks it likewise. Tombstones are left
- * from LEVEL_READERS on, and HISTORY_CHANGE expires them. Loop thread.
+ * one. For that reader the history has changed, and broker/messaging/consume/rewind.h checks it likewise. Tombstones
+ * are left from LEVEL_READERS on, and HISTORY_CHANGE expires them. Loop thread.
  */
 #ifndef BROKER_STATE_READERS_TOMBSTONES_H
 #define BROKER_STATE_READERS_TOMBSTONES_H

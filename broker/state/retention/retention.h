@@ -1,8 +1,8 @@
 /*
  * retention.h - the replicated clock by which messages age, and where the log ended at which of its times.
  *
- * The clock advances only by time that a replica has measured (broker/storage/retention/age_clock.h), so no wall clock can
- * move it. Its marks cover the whole life of the group, because a topic may keep messages for ever. Old marks are
+ * The clock advances only by time that a replica has measured (broker/storage/retention/age_clock.h), so no wall clock
+ * can move it. Its marks cover the whole life of the group, because a topic may keep messages for ever. Old marks are
  * thinned out, which can only make a message seem younger. Loop thread.
  */
 #ifndef BROKER_STATE_RETENTION_H

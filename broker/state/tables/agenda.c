@@ -7,8 +7,8 @@
  *   MESSAGE_RECALL  the row goes, and nothing is delivered. A second one is answered like the first (recalls.c)
  *   MESSAGES_MOVE   the log is to forget where the messages lie: the leader has stored them once more (needed.c)
  *
- * Who proposes these, and when: broker/messaging/delay/deliver.c and move.c. All rows are in memory (timeline.h); the limit is
- * the level's.
+ * Who proposes these, and when: broker/messaging/delay/deliver.c and move.c. All rows are in memory (timeline.h); the
+ * limit is the level's.
  */
 #include "broker/state/internal.h"
 

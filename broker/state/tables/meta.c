@@ -4,7 +4,8 @@
  *
  * The state has one clock: the greatest time that any command carried. It never goes back, and everything that ends
  * by time (queue locks) is compared with it. So a new leader whose own clock is behind cannot make a lock look
- * older or younger than it is. What a leader does when the state's clock is ahead of its own: broker/pipeline/request/stamp.c.
+ * older or younger than it is. What a leader does when the state's clock is ahead of its own:
+ * broker/pipeline/request/stamp.c.
  */
 #include <inttypes.h>
 

@@ -9,10 +9,11 @@
  *   done
  *
  * As (hash % 16) % 4 is hash % 4, all producers switch at the same moment, whichever route they have. What remains is
- * that consumers finish a key's old queue first: broker/messaging/consume/precedence.h. The *fence* tells them how long to care.
+ * that consumers finish a key's old queue first: broker/messaging/consume/precedence.h. The *fence* tells them how long
+ * to care.
  *
- * The leader proposes each step (broker/messaging/scaling/resizer.h). A row stays until the topic's queues change again, for
- * groups that come late or go back. Loop thread.
+ * The leader proposes each step (broker/messaging/scaling/resizer.h). A row stays until the topic's queues change
+ * again, for groups that come late or go back. Loop thread.
  */
 #ifndef BROKER_STATE_RESIZES_H
 #define BROKER_STATE_RESIZES_H

@@ -3,7 +3,8 @@
  *
  * The leader keeps the log that a connected follower still lacks, but never until sends are refused. It does not wait
  * for one that needs a snapshot anyway, for one that has stored nothing for LAGGARD_STALLED_MS, or for any while
- * its own disk is nearly full. Such a follower fetches a snapshot (broker/storage/snapshot/catch_up.h). Leader; loop thread.
+ * its own disk is nearly full. Such a follower fetches a snapshot (broker/storage/snapshot/catch_up.h). Leader; loop
+ * thread.
  */
 #ifndef BROKER_FRONT_LAGGARDS_H
 #define BROKER_FRONT_LAGGARDS_H

@@ -1,6 +1,6 @@
 /*
- * forgetting.h - watches the product's retention (broker/storage/retention), by which the log forgets its oldest part. The
- * rules (tests/sim/README.md):
+ * forgetting.h - watches the product's retention (broker/storage/retention), by which the log forgets its oldest part.
+ * The rules (tests/sim/README.md):
  *
  *   R11 replicas that have applied the same keep the log from the same position on, also after a restart
  *   B15 the log is not forgotten beyond what a member has on its disk, unless one of these held at the leader's

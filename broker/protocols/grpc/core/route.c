@@ -1,4 +1,5 @@
-/* route.c - asks broker/cluster/routing for a topic's groups, and chooses the endpoints that a client gets; see route.h. */
+/* route.c - asks broker/cluster/routing for a topic's groups, and chooses the endpoints that a client gets; see
+ * route.h. */
 #include "broker/protocols/grpc/core/route.h"
 
 #include <stdio.h>

@@ -1,4 +1,5 @@
-/* sessions.h - the table of sessions and their connections, with its limits. For broker/protocols/grpc/core and the listener. */
+/* sessions.h - the table of sessions and their connections, with its limits. For broker/protocols/grpc/core and the
+ * listener. */
 #ifndef BROKER_GRPC_CORE_SESSIONS_H
 #define BROKER_GRPC_CORE_SESSIONS_H
 
