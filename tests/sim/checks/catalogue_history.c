@@ -40,6 +40,7 @@ struct holding {
     changes_t may_ignore; /* deletions that were concurrent with a merge here */
     /* a bit for each group that may not know of the last merge that changed the value */
     uint32_t merge_unseen;
+    int64_t merged;    /* the value that this merge brought */
     changes_t revoked; /* Their passwords have held here, and no longer do. */
 };
 
@@ -133,7 +134,9 @@ static void check(struct catalogue_history *h, const struct object *o, uint32_t 
     bool gives_access = o->kind == KIND_USER && value > 0;
     if (gives_access && has_conflict(o, group))
         world_fail(w, "C4: %s has the password %" PRId64 " in spite of a concurrent change", o->name, value);
-    if ((sources & allowed) || (value == DISABLED && __builtin_popcountll(allowed) > 1))
+    bool outlasts_deletion =
+        value != ABSENT && value == o->at[group].merged && (allowed & o->at[group].may_ignore);
+    if ((sources & allowed) || outlasts_deletion || (value == DISABLED && __builtin_popcountll(allowed) > 1))
         return;
     if (sources && !(sources & meant_for(o, group)))
         world_fail(w, "C3: %s has the value %" PRId64 ", which was meant for another group", o->name, value);
@@ -189,6 +192,7 @@ static void note_merge(struct world *w, struct object *o, int64_t value)
     w->count.revocations_merged += o->kind == KIND_USER && at->value > 0 && value <= 0;
     if (o->kind == KIND_USER || value == ABSENT)
         return;
+    at->merged = value;
     at->merge_unseen = ~(1u << w->group);
     at->may_ignore |= o->shared & with_value(o, ABSENT) & ~at->surely_knows;
 }
