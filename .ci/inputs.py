@@ -12,19 +12,19 @@ PARTS = {
     "simulator": r"tests/(sim|scenario)/.*",
     "fuzz": r"tests/fuzz/.*",
     "system": r"tests/system/[^/]+/\d[^/]*|tests/durations\.txt",
-    "lints": r"tests/lint/.*|\.ci/[^/]+\.py",
+    "lints": r"tests/lint/.*|\.ci/(steps|inputs)\.py",  # The rest of .ci runs and judges every step.
     "conformance": r"tests/conformance/.*",
     "kubernetes": r"tests/kubernetes/.*",
     "migration": r"tests/migration/.*",
 }
 # The steps, and the parts that they use.
 USES = {
-    "clients clients-all sdks sites growing ecosystem dev buckets chaos chaos-java cluster previous old-stores "
+    "clients clients-all sdks sites growing ecosystem dev buckets chaos chaos-java cluster old-stores "
     "migration proxies arm-chaos console": "manual",
     "histories conformance": "manual conformance",
     "helm-pods helm-chart": "manual kubernetes",
     "switch mqmigrate sources switch-apps versions": "manual migration",
-    "rocketmq packages containers toolchains old-programs tsan-system dist-x86 dist-arm": "manual system",
+    "rocketmq packages containers toolchains previous old-programs tsan-system dist-x86 dist-arm": "manual system",
     "asan-unit tsan-unit arm-unit asan-corpus fuzz": "unit simulator fuzz",
     "asan-sim sim": "simulator",
 }

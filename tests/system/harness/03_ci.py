@@ -143,9 +143,20 @@ def the_release_check_resumes(root):
     assert check(COMMIT="bbb") == ("build a", "bbb: PASSED")
     assert check(COMMIT="ccc") == ("", "ccc: PASSED")
     assert check(EDITED="docs/faq.md tests/unit/test_a.c tests/sim/README.md") == ("build a b", "aaa: PASSED")
-    for path in "tests/sim/main.c", "broker/process/main.c", "tests/lib/a.h":
-        assert check(EDITED=path) == ("build a b sim", "aaa: PASSED")
+    for path in "tests/sim/main.c", "broker/process/main.c", "tests/lib/a.h", ".ci/results.py":
+        check()  # Otherwise the last path, which is gone now, would repeat the steps.
+        assert check(EDITED=path) == ("build a b sim", "aaa: PASSED"), path
     assert check(CHANGES=" M Makefile") == ("build a b sim", "a tree that is not a commit: PASSED")
+
+
+def steps_use_the_system_tests_that_their_scripts_name(_root):
+    os.chdir(TOP)
+    named = [(step.name, script) for step in steps.table(steps.Scope("1/1"))
+             for script in re.findall(r"tests/[a-z/-]+\.(?:py|sh)", step.command)]
+    users = {name for name, script in named if re.search(r"\b\d\d_\w+\.py", Path(script).read_text())}
+    assert "previous" in users, users
+    for name in users:
+        assert inputs.digest(name, "blob\ttests/system/broker/20_broker.py") != inputs.digest(name, ""), name
 
 
 def turns_cover_everything(_root):
@@ -183,5 +194,6 @@ def turns_cover_everything(_root):
 
 
 TESTS = (counts, steps_that_fit_begin_together, logs_are_readable_meanwhile, a_failure_stops_only_what_needs_it,
-         the_caller_cannot_weaken_a_step, one_run_has_the_tree, the_release_check_resumes, turns_cover_everything)
+         the_caller_cannot_weaken_a_step, one_run_has_the_tree, the_release_check_resumes,
+         steps_use_the_system_tests_that_their_scripts_name, turns_cover_everything)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
