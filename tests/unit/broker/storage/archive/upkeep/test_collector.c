@@ -69,7 +69,7 @@ static struct chunk_name put_chunk(dl_index_t first, dl_index_t last)
 
 static void snapshot_at(dl_index_t index, uint64_t made_ms)
 {
-    struct base b = {.name = {index, made_ms},
+    struct base b = {.name = {index, made_ms, 0},
                      .log_begin = LOG_BEGIN,
                      .fence = {TERM, FENCE},
                      .catalog = ROWS_OF(struct archive_object)};
@@ -89,7 +89,7 @@ static bool exists(struct object_name name)
 
 static bool has_snapshot(dl_index_t index, uint64_t made_ms)
 {
-    struct part_name part = {.snapshot = {index, made_ms}};
+    struct part_name part = {.snapshot = {index, made_ms, 0}};
     bool has_manifest = exists(layout_name(vault_layout(vault), ORIGIN, FOLDER_SNAPSHOTS, &part.snapshot));
     ck_assert(exists(layout_name(vault_layout(vault), ORIGIN, FOLDER_STATE, &part)) == has_manifest);
     return has_manifest;
@@ -164,7 +164,7 @@ START_TEST(nothing_goes_for_a_horizon_that_cannot_be_restored)
     snapshot_at(10, 1000);
     snapshot_at(12, 2000);
     const struct layout *layout = vault_layout(vault);
-    struct part_name part = {.snapshot = {12, 2000}};
+    struct part_name part = {.snapshot = {12, 2000, 0}};
     struct chunk_name first = put_chunk(1, 5), second = put_chunk(6, LAST_ENTRY);
     const struct object_name needed[] = {layout_name(layout, ORIGIN, FOLDER_STATE, &part),
                                          layout_name(layout, ORIGIN, FOLDER_SNAPSHOTS, &part.snapshot),
@@ -216,7 +216,7 @@ START_TEST(an_idle_leader_keeps_what_was_rewritten)
                     {{99, SERIES_COMPACTED, TERM - 1, 1, 0}, true},
                     /* This leader has written the last one. */
                     {{100, 2, TERM, 1, 0}, false}};
-    struct base b = {.name = {10, WINDOW_BEGIN_MS},
+    struct base b = {.name = {10, WINDOW_BEGIN_MS, 0},
                      .log_begin = LOG_BEGIN,
                      .fence = {TERM, FENCE},
                      .catalog = ROWS_OF(struct archive_object)};
