@@ -31,7 +31,7 @@ $(B)/obj/tests/unit/%.o: EXTRA_CFLAGS := -O0 -U_FORTIFY_SOURCE
 # The exception are tests on the broker's rig, which starts modules from the table. Its functions replace dledger's.
 RIG_TESTS := $(if $(wildcard tests/unit/broker),$(shell grep -rlE --include='test_*.c' --exclude-dir=state \
   '^.include "tests/.*/(rig|(backlog|clocked|consume|copies|gateway|lite|pop)_rig|clocked_pops|lite_requests).h' tests/unit/broker))
-$(RIG_TESTS:%.c=$(B)/%): private ALL_LDFLAGS += -Wl,-z,muldefs
+$(RIG_TESTS:%.c=$(B)/%) $(B)/tests/fuzz/fuzz_front: private ALL_LDFLAGS += -Wl,-z,muldefs
 define unit_tests
 UNIT_TESTS_$1 := $(patsubst %.c,$(B)/%,$(wildcard $($1_DIRS:%=tests/unit/%/test_*.c)))
 UNIT_TESTS += $$(UNIT_TESTS_$1)

@@ -159,6 +159,7 @@ static int take_archive_option(struct command_options *o, int option, struct err
         o->until_entry = (uint64_t)entry;
     } else {
         bool is_hex =
+            /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): the option has a required value. */
             strlen(optarg) == ORIGIN_DIGITS && strspn(optarg, "0123456789abcdefABCDEF") == ORIGIN_DIGITS;
         o->origin = is_hex ? strtoull(optarg, NULL, 16) : 0;
         if (o->origin == 0)

@@ -199,6 +199,7 @@ void topic_sync_respond(struct topic_sync *sync, struct pending *request)
         add_waiter(&sync->push, waiter);
     else
         respond_when_registered(sync->f, mem_copy(&waiter, sizeof waiter));
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the event hands the waiter to respond, which frees it. */
 }
 
 /* ---- lifecycle ---- */

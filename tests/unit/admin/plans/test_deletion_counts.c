@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "admin/lags.h"
+#include "admin/messages/waiting.h"
 #include "admin/operations.h"
 #include "admin/plans/deletion.h"
 
@@ -15,6 +16,7 @@ static struct fake_broker {
     int preview_rc, offsets_rc;
     bool denies;
 } fake;
+static int waiting_rc;
 static const char *preview = "{topics:[" ROW "]}";
 
 int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, struct str body,
@@ -51,10 +53,44 @@ bool lags_queue_of(const struct json *member, lmq_queue *out)
     return true;
 }
 
+int waiting_list(struct site site, const struct route_broker *group, const char *topic, waiting_visit *visit,
+                 void *arg, struct err *err)
+{
+    (void)site, (void)group, (void)topic;
+    struct json_doc *doc;
+    const char *waiting = "[{topic:\"A\"},{topic:\"other\"},{topic:\"B\"},{topic:\"A\"}]";
+    ck_assert_int_eq(json_parse(str_of(waiting), 100, &doc, err), 0);
+    for (const struct json *m = json_root(doc)->first; m && waiting_rc == 0; m = m->next)
+        ck_assert_int_eq(visit(arg, "a", m, err), 0);
+    json_free(doc);
+    return waiting_rc;
+}
+
+const struct route_broker *route_find(const struct route *route, const char *name)
+{
+    (void)route, (void)name;
+    return NULL;
+}
+
 /* ---- the tests ---- */
 
 static struct plan plan;
 static struct err why;
+
+/* The list answers, is denied, or fails. */
+START_TEST(waiting_messages_go_with_a_whole_topic)
+{
+    struct deletion list[] = {{.topic = STR("A"), .messages = 5, .unread = 1},
+                              {.topic = STR("B"), .cause = DELETION_QUEUES}};
+    waiting_rc = _i == 0 ? 0 : ERR_IO;
+    fake.denies = _i == 1;
+    deletion_add_waiting(&plan, "a", list, 2);
+    fake.denies = false;
+    ck_assert_int_eq(list[0].messages, ((int[]){7, 5, -1})[_i]);
+    ck_assert_int_eq(list[0].unread, ((int[]){3, 1, -1})[_i]);
+    ck_assert(list[0].waiting == (_i == 0 ? 2 : 0) && list[1].messages == 0 && list[1].unread == 0);
+}
+END_TEST
 
 START_TEST(each_question_takes_one_row)
 {
@@ -111,6 +147,7 @@ int main(void)
 {
     Suite *s = suite_create("deletion counts");
     TCase *t = tcase_create("deletion counts");
+    tcase_add_loop_test(t, waiting_messages_go_with_a_whole_topic, 0, 3);
     tcase_add_loop_test(t, each_question_takes_one_row, 0, 2);
     tcase_add_loop_test(t, offsets_stand_in_for_a_preview_but_not_for_a_failure, 0, COUNT(refusals));
     tcase_add_test(t, offsets_tell_what_expires_only_of_an_empty_topic);
