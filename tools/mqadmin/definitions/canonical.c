@@ -4,9 +4,9 @@
 #include "admin/plans/value.h"
 #include "admin/share.h"
 #include "common/base/cut.h"
+#include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/text/nearest.h"
-#include "tools/mqadmin/cli/report.h"
 
 #define KEY_SIZE   64u /* Limits a key in an error. */
 #define TYPO_EDITS 2u  /* A key that is so near to a known one is taken for a slip of the finger. */
@@ -173,7 +173,7 @@ static int write_member(const struct canonical_reader *r, const struct scope *in
     char *value = NULL, *usual = is_known && r->mode == CANONICAL_MINIMAL ? canonical_default(row) : NULL;
     int rc = is_known ? read_setting(r, row, member, &value) : refuse_key(r, in, member);
     if (rc != 0 && r->mode == CANONICAL_EXPORTED)
-        report_notice("%s (passed on as it is)", r->err->text);
+        escape_fprintf(stderr, "mqadmin: %s (passed on as it is)\n", r->err->text);
     if (r->mode == CANONICAL_EXPORTED &&
         (rc != 0 || (model_is_attribute(row) && member->type == JSON_STRING))) {
         jw_key_str(w, member->key);
