@@ -115,6 +115,7 @@ def one_group_after_the_other(root):
     master.namesrv.close()  # It runs on, as after a switch, and keeps b's connection.
     s.import_store(s.a)
     until(lambda: s.owners() == {"a": ["2"], "b": ["0", "1"]}, "both groups are in the route")
+    until(lambda: "1" in s.mapping("a")["hostedQueues"], "a has learned the moved queue's chain from b")
     until(lambda: s.mapping("a")["hostedQueues"]["1"][0]["endOffset"] == 2, "the sealed piece has its length")
     until(lambda: bodies(s.at("a"), 2) == [b"x", b"timer"], "the timer of physical queue 1 is in logical queue 2")
     until(lambda: answers(s.at("a").committed, 1) == 1, "b asks the new group for the consumer offset")
