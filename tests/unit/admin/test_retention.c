@@ -96,7 +96,7 @@ START_TEST(members_are_listed_by_value)
 END_TEST
 
 static const char *const not_current[] = {"name:\"d\",member:true,state:\"behind\"",
-                                          "name:\"d\",state:\"current\"", "name:\"e\"," CURRENT};
+                                          "name:\"d\",state:\"current\"", ("name:\"e\"," CURRENT)};
 
 START_TEST(only_current_members_are_asked)
 {

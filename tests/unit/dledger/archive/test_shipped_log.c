@@ -140,7 +140,7 @@ START_TEST(a_snapshot_of_another_history_is_a_fault)
 {
     make_log(1, 0, NULL);
     ship(1, ENTRIES, 0);
-    put_snapshot((struct base){.name = {ENTRIES, 1000},
+    put_snapshot((struct base){.name = {ENTRIES, 1000, 0},
                                .snapshot.place.crc = crc_of(ENTRIES) + 1,
                                .catalog = ROWS_OF(struct archive_object)},
                  1);
@@ -155,7 +155,7 @@ START_TEST(a_snapshot_of_several_parts_is_verified)
 {
     make_log(1, 0, NULL);
     ship(1, ENTRIES, 0);
-    put_snapshot((struct base){.name = {ENTRIES, 1000},
+    put_snapshot((struct base){.name = {ENTRIES, 1000, 0},
                                .snapshot.place.crc = crc_of(ENTRIES),
                                .catalog = ROWS_OF(struct archive_object)},
                  (8 << 20) + 1);
@@ -176,7 +176,7 @@ START_TEST(an_object_that_was_published_after_the_last_snapshot_is_verified)
     append.change = rewrite.change = &change;
     make_log(1, _i == 0 ? ARCHIVE_KIND_APPEND : ARCHIVE_KIND_REWRITE, _i == 0 ? &append.base : &rewrite.base);
     ship(1, ENTRIES, 0);
-    put_snapshot((struct base){.name = {ENTRIES - 1, 1000},
+    put_snapshot((struct base){.name = {ENTRIES - 1, 1000, 0},
                                .snapshot.place.crc = crc_of(ENTRIES - 1),
                                .catalog_index = ENTRIES - 1,
                                .catalog = ROWS_OF(struct archive_object)},
@@ -200,7 +200,7 @@ static void ship_to(uint64_t origin, struct chunk_name name)
 
 static void put_snapshot_at(dl_index_t index, uint64_t made_ms, struct lineage lineage)
 {
-    put_snapshot((struct base){.name = {index, made_ms},
+    put_snapshot((struct base){.name = {index, made_ms, 0},
                                .lineage = lineage,
                                .snapshot.place.crc = crc_of(index),
                                .catalog = ROWS_OF(struct archive_object)},

@@ -44,7 +44,7 @@ static void damage_chunk(dl_index_t index)
 
 static void snapshot_at(dl_index_t index, dl_index_t log_first)
 {
-    put_snapshot((struct base){.name = {index, index * 1000},
+    put_snapshot((struct base){.name = {index, index * 1000, 0},
                                .log_begin = (log_first - 1) * RECORD_BYTES,
                                .catalog = ROWS_OF(struct archive_object)},
                  1);
@@ -138,14 +138,14 @@ START_TEST(a_lost_snapshot_costs_no_moment_while_an_older_one_is_whole)
     run(false);
     const enum folder folder = _i ? FOLDER_STATE : FOLDER_SNAPSHOTS;
     ck_assert_int_eq(layout_delete(vault_layout(vault), ORIGIN, folder,
-                                   &(struct part_name){.snapshot = {30, 30000}}, &err),
+                                   &(struct part_name){.snapshot = {30, 30000, 0}}, &err),
                      0);
     new_leader(1);
     run(false);
     ck_assert(r.restorable.is_current && r.restorable.needs_snapshot && r.restorable.lost_to_ms == 0);
-    ck_assert_int_eq(
-        layout_delete(vault_layout(vault), ORIGIN, folder, &(struct part_name){.snapshot = {2, 2000}}, &err),
-        0);
+    ck_assert_int_eq(layout_delete(vault_layout(vault), ORIGIN, folder,
+                                   &(struct part_name){.snapshot = {2, 2000, 0}}, &err),
+                     0);
     run(false);
     ck_assert(!r.restorable.is_current && r.restorable.until_ms == 0 && r.restorable.lost_from_ms == 2000);
 }
