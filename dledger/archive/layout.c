@@ -17,14 +17,14 @@ static const struct {
     size_t bytes;
     uint32_t writer_column, writer_columns; /* Names without a writer lack these numbers. */
 } folders[] = {
-    [FOLDER_MARKER] = {"origin", sizeof(struct marker_name), 0},
-    [FOLDER_KEYS] = {"keys", sizeof(struct key_name), 0},
+    [FOLDER_MARKER] = {"origin", sizeof(struct marker_name), 0, 0},
+    [FOLDER_KEYS] = {"keys", sizeof(struct key_name), 0, 0},
     [FOLDER_DATA] = {"data", sizeof(struct data_name), WRITER_COLUMN(data_name), 1},
     [FOLDER_LOG] = {"log", sizeof(struct chunk_name), WRITER_COLUMN(chunk_name), 2},
     [FOLDER_SNAPSHOTS] = {"snapshots", sizeof(struct snapshot_name), WRITER_COLUMN(snapshot_name), 1},
     [FOLDER_STATE] = {"state", sizeof(struct part_name), WRITER_COLUMN(snapshot_name), 1},
-    [FOLDER_SCRUB] = {"scrub", sizeof(struct marker_name), 0},
-    [FOLDER_GUARD] = {"snapshots", sizeof(struct guard_name), 0},
+    [FOLDER_SCRUB] = {"scrub", sizeof(struct marker_name), 0, 0},
+    [FOLDER_GUARD] = {"snapshots", sizeof(struct guard_name), 0, 0},
 };
 
 static uint32_t columns_of(enum folder folder)
