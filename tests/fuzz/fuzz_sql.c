@@ -4,8 +4,8 @@
  */
 #include <stdio.h>
 
-#include "broker/pipeline/filter/sql.h"
 #include "common/base/mem.h"
+#include "common/sql/sql.h"
 
 /* What does not compile passes nothing. */
 static enum sql_verdict judge(struct str text, struct str properties)

@@ -10,8 +10,8 @@
 #ifndef BROKER_FRONT_FILTER_H
 #define BROKER_FRONT_FILTER_H
 
-#include "broker/pipeline/filter/sql.h"
 #include "broker/state/state.h"
+#include "common/sql/sql.h"
 
 struct filter; /* NULL wherever one is taken or given: every message passes */
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/pipeline/filter/filter.h"
+#include "broker/pipeline/filter/filters.h"
 
 static struct filter *filter;
 
@@ -72,6 +72,39 @@ START_TEST(each_of_many_passes)
 }
 END_TEST
 
+static struct filter *get(struct filters *all, const char *condition)
+{
+    struct filter *f;
+    struct err err;
+    ck_assert_int_eq(filters_get(all, STR("SQL92"), str_of(condition), &f, &err), 0);
+    return f;
+}
+
+static bool is_still_known(struct filters *all, const char *condition, const struct filter *f)
+{
+    struct filter *again = get(all, condition);
+    bool same = again == f;
+    filter_free(again);
+    return same;
+}
+
+START_TEST(what_is_in_use_is_compiled_once)
+{
+    static char text[SQL_TEXT_MAX + 2];
+    struct filters *all = filters_new(&(struct settings){.sql_filters = true});
+    struct filter *used = get(all, "used"), *idle = get(all, "idle");
+    for (unsigned i = 0; i < FILTERS_BYTES_MAX / 30000; i++) {
+        snprintf(text, sizeof text, "n = %30000u", i);
+        filter_free(get(all, text));
+        ck_assert(is_still_known(all, "used", used));
+    }
+    ck_assert(!is_still_known(all, "idle", idle));
+    filters_free(all);
+    filter_free(used);
+    filter_free(idle);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("filter");
@@ -79,6 +112,8 @@ int main(void)
     tcase_add_loop_test(t, by_tags, 0, sizeof tags_rows / sizeof tags_rows[0]);
     tcase_add_test(t, everything_passes);
     tcase_add_test(t, each_of_many_passes);
+    tcase_set_timeout(t, 60);
+    tcase_add_test(t, what_is_in_use_is_compiled_once);
     suite_add_tcase(s, t);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "broker/pipeline/filter/filters.h"
+#include "common/sql/sql.h"
 
 #define P(key, value) key "\1" value "\2"
 #define COUNT(rows)   (sizeof rows / sizeof rows[0])
@@ -209,38 +209,6 @@ START_TEST(depth_and_length_are_bounded)
 }
 END_TEST
 
-static struct filter *get(struct filters *all, const char *condition)
-{
-    struct filter *f;
-    struct err err;
-    ck_assert_int_eq(filters_get(all, STR("SQL92"), str_of(condition), &f, &err), 0);
-    return f;
-}
-
-static bool is_still_known(struct filters *all, const char *condition, const struct filter *f)
-{
-    struct filter *again = get(all, condition);
-    bool same = again == f;
-    filter_free(again);
-    return same;
-}
-
-START_TEST(what_is_in_use_is_compiled_once)
-{
-    struct filters *all = filters_new(&(struct settings){.sql_filters = true});
-    struct filter *used = get(all, "used"), *idle = get(all, "idle");
-    for (unsigned i = 0; i < FILTERS_BYTES_MAX / 30000; i++) {
-        snprintf(text, sizeof text, "n = %30000u", i);
-        filter_free(get(all, text));
-        ck_assert(is_still_known(all, "used", used));
-    }
-    ck_assert(!is_still_known(all, "idle", idle));
-    filters_free(all);
-    filter_free(used);
-    filter_free(idle);
-}
-END_TEST
-
 int main(void)
 {
     Suite *s = suite_create("sql");
@@ -251,7 +219,6 @@ int main(void)
     tcase_add_test(t, a_side_that_cannot_matter_costs_nothing);
     tcase_add_test(t, errors_name_the_place);
     tcase_add_test(t, depth_and_length_are_bounded);
-    tcase_add_test(t, what_is_in_use_is_compiled_once);
     suite_add_tcase(s, t);
     SRunner *runner = srunner_create(s);
     srunner_run_all(runner, CK_NORMAL);

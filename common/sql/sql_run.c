@@ -1,7 +1,7 @@
 /* sql_run.c - the stack machine that judges a message by a compiled condition. See sql.h and sql_steps.h. */
-#include "broker/pipeline/filter/sql_steps.h"
 #include "common/base/mem.h"
 #include "common/protocol/message.h"
+#include "common/sql/sql_steps.h"
 
 #define STEP_COST 8 /* besides the bytes that it looks at */
 

@@ -1,5 +1,5 @@
 /* sql_value.c - see sql_value.h. */
-#include "broker/pipeline/filter/sql_value.h"
+#include "common/sql/sql_value.h"
 
 #include <ctype.h>
 #include <math.h>

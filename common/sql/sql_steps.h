@@ -10,8 +10,8 @@
 #ifndef BROKER_FRONT_SQL_STEPS_H
 #define BROKER_FRONT_SQL_STEPS_H
 
-#include "broker/pipeline/filter/sql.h"
-#include "broker/pipeline/filter/sql_value.h"
+#include "common/sql/sql.h"
+#include "common/sql/sql_value.h"
 
 enum sql_op {
     /* no operand */

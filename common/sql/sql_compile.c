@@ -14,9 +14,9 @@
  */
 #include <math.h>
 
-#include "broker/pipeline/filter/sql_steps.h"
-#include "broker/pipeline/filter/sql_token.h"
 #include "common/base/mem.h"
+#include "common/sql/sql_steps.h"
+#include "common/sql/sql_token.h"
 
 #define QUOTED_MAX 24 /* bytes of the condition in an error */
 

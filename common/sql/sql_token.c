@@ -1,5 +1,5 @@
 /* sql_token.c - see sql_token.h. */
-#include "broker/pipeline/filter/sql_token.h"
+#include "common/sql/sql_token.h"
 
 #include <ctype.h>
 #include <strings.h>
