@@ -31,6 +31,8 @@ SUSPEND, SUBSCRIPTION = 2, 4
 # No election because the machine is busy: for tests that name the leader, or ask for what only it remembers. A killed
 # leader is replaced as fast as ever.
 STEADY = {"dLegerElectionMinMs": 2000, "dLegerElectionMaxMs": 2400}
+# Findings of doctor, and problems of the console, that depend on the machine on which a test runs.
+OF_THE_HOST = {"diskHigh", "fewDescriptors"}
 PROCESSES = []  # all that were started, so that a failed test leaves none behind
 
 

@@ -11,7 +11,7 @@ import subprocess
 from pathlib import Path
 
 import shipped
-from brokers import PROCESSES, until
+from brokers import OF_THE_HOST, PROCESSES, until
 from chaos_machines import HOSTS
 from hang_guard import guard
 
@@ -40,6 +40,12 @@ for unit in "${{@:4}}"; do
     touch "/run/$unit"
     "${{as[@]}}" sh -c "exec $(value ExecStart)" </dev/null &>>"$ROOT/$(cat /etc/hostname)-$name.log" &
 done
+"""
+# All hosts share the disk of the test's machine, which may be nearly full.
+MQADMIN = f"""mqadmin() {{
+    [ "${{1-}}" != doctor ] || set -- "$@" --ignore {",".join(sorted(OF_THE_HOST))}
+    command mqadmin "$@"
+}}
 """
 # The released programs bring their libraries.
 BOOT = """{ [ ! -d "$0/../lib/ledgermq/" ] || mount --bind "$0/../lib" /usr/local/lib; } &&
@@ -96,7 +102,7 @@ class Hosts:
 
     def attempt(self, commands):
         """Runs commands on the administrator's machine. Their `export` lines hold for later ones too."""
-        script = f"cd $ROOT; PATH=$ROOT/tools:/usr/local/bin:/usr/bin:/bin\n{self.exports}{commands}"
+        script = f"cd $ROOT; PATH=$ROOT/tools:/usr/local/bin:/usr/bin:/bin\n{MQADMIN}{self.exports}{commands}"
         self.exports += "".join(line + "\n" for line in commands.splitlines() if line.startswith("export "))
         return subprocess.run(["nsenter", "-m", "-t", str(self.own.pid), "bash", "-eo", "pipefail", "-c", script],
                               env=os.environ | {"ROOT": str(self.root)}, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,

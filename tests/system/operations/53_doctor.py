@@ -9,15 +9,12 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import console
 import mqadmin
-from brokers import HEARTBEAT, OFFSET_PUT, WAIT_S, Replica, run, until
+from brokers import HEARTBEAT, OF_THE_HOST, OFFSET_PUT, WAIT_S, Replica, run, until
 from closed import Closed
-
-# These depend on the machine that runs the test.
-OF_THE_MACHINE = {"diskHigh", "fewDescriptors"}
 
 
 def doctor(*options, ignore=(), namesrv=mqadmin.NAMESRV):
-    command = [mqadmin.MQADMIN, "doctor", "-n", namesrv, "--ignore", ",".join([*OF_THE_MACHINE, *ignore]), *options]
+    command = [mqadmin.MQADMIN, "doctor", "-n", namesrv, "--ignore", ",".join([*OF_THE_HOST, *ignore]), *options]
     done = subprocess.run(command, capture_output=True, text=True, timeout=WAIT_S)
     return done.returncode, done.stdout + done.stderr
 
@@ -44,7 +41,7 @@ def a_group_loses_one_replica_after_the_other(root):
     until(lambda: findings(ignore=usual) == missing, "the margin is gone")
     assert doctor()[1].startswith("critical  noQuorumMargin  broker-s\n          Only 2 of 3 voters are healthy.")
     shown = console.Console(root).start().login().get("/doctor")["findings"]
-    assert [f for f in shown if f["check"] not in OF_THE_MACHINE] == json.loads(doctor("--json")[1])["findings"]
+    assert [f for f in shown if f["check"] not in OF_THE_HOST] == json.loads(doctor("--json")[1])["findings"]
 
     leader.kill()
     until(lambda: ("noLeader", None) in findings()[1], "one replica is no majority")

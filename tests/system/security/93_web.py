@@ -137,7 +137,7 @@ def console_of_a_closed_cluster(root):
     until(broker.ready, "the broker is ready")
 
     def kinds(api):
-        return {x["kind"] for x in api.get("/problems")["rows"]}
+        return {x["kind"] for x in api.get("/problems")["rows"]} - brokers.OF_THE_HOST
 
     keyless = spawn(root, "mqconsole", {"namesrvAddr": mqadmin.NAMESRV, "dataDir": root, "accessKeyFile": f"{root}/missing.key"})
     assert keyless.wait(brokers.WAIT_S) == 1 and "missing.key" in Path(root, "mqconsole.log").read_text()
