@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the differences into docs/compatibility.md, and all of docs/compatibility-reference.md."""
+"""Writes docs/reference/compatibility.md from the differences and the catalog."""
 
 import tomllib
 from itertools import groupby
@@ -8,8 +8,7 @@ from pathlib import Path
 import catalog
 
 HERE = Path(__file__).resolve().parent
-OVERVIEW, REFERENCE = (HERE.parent.parent / "docs" / name for name in ("compatibility.md", "compatibility-reference.md"))
-MARK = "<!-- The rest is generated from tests/conformance/differences.toml by tests/conformance/pages.py. -->\n"
+REFERENCE = HERE.parent.parent / "docs/reference/compatibility.md"
 TITLES = {
     "request": "Requests",
     "property": "System properties of messages",
@@ -18,13 +17,24 @@ TITLES = {
     "setting": "Configuration of topics and groups",
     "field": "Header fields",
 }
-OVERVIEW_SECTIONS = "Sending", "Consuming", "Delayed messages", "Transactions"  # what applications notice
+MAIN_SECTIONS = "Sending", "Consuming", "Delayed messages", "Transactions"  # what applications notice
 REFERENCE_HEAD = """# Compatibility reference
 
 <!-- Generated from tests/conformance by tests/conformance/pages.py. -->
 
-This page says what LedgerMQ does with each request, header field, system property and attribute of RocketMQ 4.9 and 5.x.
-[Compatibility](compatibility.md) has the overview, and [the conformance suite](../tests/conformance/README.md) checks both pages.
+[Compatibility](../compatibility.md) has the overview. [The conformance suite](../../tests/conformance/README.md) checks this page.
+
+## Deliberate differences
+
+An application can notice these. The suite does not compare those marked \u2020.
+"""
+FURTHER_HEAD = """
+## Further differences
+"""
+CATALOG_HEAD = """
+## Requests, fields, properties and attributes
+
+These tables say what LedgerMQ does with each request, header field, system property and attribute of RocketMQ 4.9 and 5.x.
 
 - **honoured**: it works as in RocketMQ, apart from the listed differences. \
 "Without a case" means that the suite cannot compare it.
@@ -32,12 +42,7 @@ This page says what LedgerMQ does with each request, header field, system proper
 - **no effect**: it is accepted, or left out of a response. A property is stored and delivered unchanged.
 
 RocketMQ's unlisted requests are honoured, and so are the unlisted header fields of all requests that are not refused.
-[The catalog](../tests/conformance/catalog.txt) names each.
-"""
-DIFFERENCES_HEAD = """
-## Further differences
-
-These add to [the main differences](compatibility.md#deliberate-differences). The suite does not compare those marked \u2020.
+[The catalog](../../tests/conformance/catalog.txt) names each.
 """
 
 
@@ -85,21 +90,20 @@ def catalog_table(entries):
 
 
 def is_listed(entry):
-    """REFERENCE_HEAD speaks for the requests and header fields about which there is nothing more to say."""
+    """CATALOG_HEAD speaks for the requests and header fields about which there is nothing more to say."""
     plain = entry.status == "honoured without a case" or (entry.status == "honoured" and not entry.note)
     return entry.status != "refused with its request" and not (entry.kind in ("request", "field") and plain)
 
 
 def wanted(entries, rows):
     """{path: text}"""
-    main = [r for r in rows if r["section"] in OVERVIEW_SECTIONS and not r.get("minor")]
-    overview = OVERVIEW.read_text().partition(MARK)[0] + MARK + difference_tables(main)
-    reference = REFERENCE_HEAD
+    main = [r for r in rows if r["section"] in MAIN_SECTIONS and not r.get("minor")]
+    reference = REFERENCE_HEAD + difference_tables(main)
+    reference += FURTHER_HEAD + difference_tables(r for r in rows if r not in main) + CATALOG_HEAD
     for kind, title in TITLES.items():
         shown = [e for e in entries if e.kind == kind and is_listed(e)]
-        reference += f"\n## {title}\n\n{catalog_table(shown)}"
-    reference += DIFFERENCES_HEAD + difference_tables(r for r in rows if r not in main)
-    return {OVERVIEW: overview, REFERENCE: reference}
+        reference += f"\n### {title}\n\n{catalog_table(shown)}"
+    return {REFERENCE: reference}
 
 
 def outdated(entries, rows):

@@ -11,7 +11,7 @@ import tree
 MQADMIN = "docs/reference/mqadmin.md"
 SETTINGS = "docs/reference/configuration.md"
 GENERATED = (MQADMIN, SETTINGS, "docs/reference/metrics.md", "docs/reference/objects.md",
-             "docs/compatibility-reference.md")
+             "docs/reference/compatibility.md")
 # These pages name the settings and options of other people's programs. Only "mqadmin ..." and metrics are checked there.
 FOREIGN_PAGES = ("docs/compatibility.md", "docs/zh-CN/java.md", "docs/zh-CN/spring.md",
                  *(f"docs/clients/{name}.md" for name in ("java", "spring", "grpc", "nodejs")))
