@@ -71,7 +71,7 @@ __attribute__((noinline)) static void run_on_leader(const struct front *f, struc
 static void run(struct request *req, const struct dispatch_row *row)
 {
     struct front *f = req->context;
-    req->user = modules_at(modules_of(f), servers[row - handler_rows].offset);
+    req->user = modules_at(modules_of(f), servers[row - modules_of(f)->dispatch->rows].offset);
     if (!req->user) {
         reply_code(&req->reply, RC_NOT_SUPPORTED, "request code %d not supported: its module does not run",
                    row->code);
@@ -102,11 +102,31 @@ static bool may_pass_on(struct pending *p)
 struct dispatch *intake_new_dispatch(struct front *f)
 {
     struct dispatch *d = mem_new(1, sizeof *d);
-    dispatch_init(d, handler_rows, handler_row_count, f);
+    dispatch_init(d, mem_copy(handler_rows, handler_row_count * sizeof *handler_rows), handler_row_count, f);
     d->run = run;
     d->why_not = unsupported_reason;
     d->on_response = on_response;
     return d;
+}
+
+/* The rows are this dispatch's own copy. */
+static struct dispatch_row *own_rows(const struct dispatch *d)
+{
+    return (struct dispatch_row *)(uintptr_t)d->rows;
+}
+
+void intake_free_dispatch(struct dispatch *d)
+{
+    dispatch_release(d);
+    free(own_rows(d));
+    free(d);
+}
+
+void intake_wrap_handler(struct dispatch *d, request_fn handler, request_fn wrapper)
+{
+    for (uint32_t i = 0; i < d->count; i++)
+        if (d->rows[i].fn == handler)
+            own_rows(d)[i].fn = wrapper;
 }
 
 struct gate *intake_new_gate(const struct front *f, struct dispatch *dispatch)

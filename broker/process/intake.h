@@ -4,8 +4,11 @@
 
 #include "broker/pipeline/context/context.h"
 
-/* Returns the dispatch for clients' requests, for dispatch_release and free. `f` is that of a struct modules. */
+/* Returns the dispatch for clients' requests, for intake_free_dispatch. `f` is that of a struct modules. */
 struct dispatch *intake_new_dispatch(struct front *f);
+void intake_free_dispatch(struct dispatch *d);
+/* From now on `wrapper` gets the requests of `handler`, with the same req->user. */
+void intake_wrap_handler(struct dispatch *d, request_fn handler, request_fn wrapper);
 /* Returns the gate behind that dispatch, for gate_free. */
 struct gate *intake_new_gate(const struct front *f, struct dispatch *dispatch);
 

@@ -76,8 +76,11 @@ static void tell_all_backwards(struct modules *m, enum event_kind kind)
 
 static void raise_event(const struct front *f, struct front_event *e)
 {
-    if (e->kind == EVENT_REFUSES_PULL) /* Each pull asks, so this one is folded too. */
+    /* Each pull asks the first, and each pop the second, so these are folded too. */
+    if (e->kind == EVENT_REFUSES_PULL)
         tell_all(modules_of(f), EVENT_REFUSES_PULL, e);
+    else if (e->kind == EVENT_KEEPS_ORDER)
+        tell_all(modules_of(f), EVENT_KEEPS_ORDER, e);
     else
         tell_all(modules_of(f), e->kind, e);
 }

@@ -11,5 +11,7 @@
 #define FIELD_MESSAGE_TYPE "lmqMessageType"
 /* In such a send: its queue, if the listener has chosen among those of several broker groups. */
 #define FIELD_CHOSEN_QUEUE "lmqQueueId"
+/* In GET_SUBSCRIPTIONGROUP_CONFIG: the topic that a lite consumer names. */
+#define FIELD_LITE_PARENT "lmqLiteParent"
 
 #endif

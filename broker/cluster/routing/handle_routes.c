@@ -7,7 +7,6 @@
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/config/settings.h"
 #include "broker/pipeline/dev/advertised.h"
-#include "broker/pipeline/dev/first_use.h"
 #include "broker/pipeline/replica/retirement.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
@@ -35,31 +34,35 @@ static struct str came_by(const struct request *req)
     return str_of(front_ask(desk->contacts.f, EVENT_IS_MAPPED, req) ? ADVERTISED_LISTENER : "");
 }
 
-/* A request for a route that waits while its topic is created. */
+/* A request for a route. It waits if a module creates its topic. */
 struct first_route {
     struct desk *desk;
     struct asker asker;
-    char topic[TOPIC_NAME_MAX + 1];
+    struct buf *topic;
 };
 
 /* If the topic could not be created, the route says that it is missing. */
-static void on_topic_created(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
+static void on_topic_settled(void *arg, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)err, (void)e, (void)r;
     struct first_route *route = arg;
     if (route->desk->contacts.stopped)
         free(route->asker.scope);
-    else if (batches_add(&route->desk->batches, str_of(route->topic), &route->asker) != 0)
+    else if (batches_add(&route->desk->batches, buf_str(route->topic), &route->asker) != 0)
         routing_reply_busy(&route->asker.reply);
+    buf_unref(route->topic);
     free(route);
 }
 
-static void create_topic(struct desk *desk, struct str topic, const struct asker *asker)
+static void await_topic(const struct request *req, struct str topic, const struct asker *asker)
 {
     struct first_route *route = mem_new(1, sizeof *route);
-    *route = (struct first_route){.desk = desk, .asker = *asker};
-    ENSURE(str_copy(topic, route->topic, sizeof route->topic));
-    first_use_create_topic(desk->contacts.f, topic, on_topic_created, route);
+    *route = (struct first_route){req->user, *asker, buf_copy(topic.p, topic.len)};
+    const struct front *f = route->desk->contacts.f;
+    struct front_event e = {EVENT_CREATES_TOPIC, .route = {req, on_topic_settled, route}};
+    f->raise(f, &e);
+    if (!e.yes)
+        on_topic_settled(route, 0, NULL, NULL);
 }
 
 static void await_view(const struct request *req, struct str topic, struct asker asker)
@@ -67,9 +70,8 @@ static void await_view(const struct request *req, struct str topic, struct asker
     struct desk *desk = req->user;
     asker.reply = req->reply;
     asker.listener = came_by(req);
-    if (req->cmd->code == GET_ROUTEINFO_BY_TOPIC && !asker.for_grpc &&
-        first_use_wants_topic(desk->contacts.f, req, topic))
-        create_topic(desk, topic, &asker);
+    if (req->cmd->code == GET_ROUTEINFO_BY_TOPIC && !asker.for_grpc)
+        await_topic(req, topic, &asker);
     else if (batches_add(&desk->batches, topic, &asker) != 0)
         routing_reply_busy(&req->reply);
 }

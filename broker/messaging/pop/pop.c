@@ -12,7 +12,6 @@
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/creation/create.h"
-#include "broker/pipeline/dev/first_use.h"
 #include "broker/pipeline/filter/filters.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/pipeline/request/gate.h"
@@ -159,8 +158,12 @@ static void on_round_built(struct round *round)
  * may have become ordered while the pop waited. */
 static void follow_topic_order(struct pop *pop)
 {
-    struct dispatcher *d = pop->dispatcher;
-    if (pop->leaves_order_open && !pop->fifo && first_use_keeps_order(d->pops->f, dispatcher_topic(d))) {
+    const struct front *f = pop->dispatcher->pops->f;
+    if (!pop->leaves_order_open || pop->fifo)
+        return;
+    struct front_event e = {EVENT_KEEPS_ORDER, .queue.topic = dispatcher_topic(pop->dispatcher)};
+    f->raise(f, &e);
+    if (e.yes) {
         pop->fifo = true;
         pop->count_max = 1;
     }

@@ -8,8 +8,10 @@
 #include "common/rpc/dispatch.h"
 #include "dledger/core/types.h"
 
+struct dl_entry;
 struct json;
 struct jw;
+struct state_result;
 
 enum event_kind {
     /* The end, in this order. All but EVENT_CANCEL go through the table backwards. */
@@ -52,11 +54,13 @@ enum event_kind {
     EVENT_METRICS,      /* in `metrics` */
 
     /* Questions. A module that says yes sets `yes`. */
-    EVENT_REFUSES_PULL,       /* Has it answered `request`, a pull that has just arrived? */
-    EVENT_IS_MAPPED,          /* Does the client of `request` reach this broker through a mapped port? */
-    EVENT_HOLDS_BACK,         /* Must a FIFO group get nothing from `queue` yet? */
-    EVENT_HOLDS_LOG,          /* Must all of the log stay for now? */
-    EVENT_IS_UNREGISTERED,    /* See registrar_is_unknown. */
+    EVENT_REFUSES_PULL,    /* Has it answered `request`, a pull that has just arrived? */
+    EVENT_IS_MAPPED,       /* Does the client of `request` reach this broker through a mapped port? */
+    EVENT_CREATES_TOPIC,   /* Has it proposed the topic whose route `route` asks for? It then calls back. */
+    EVENT_KEEPS_ORDER,     /* Is queue.topic popped in order even by groups that do not ask for it? */
+    EVENT_HOLDS_BACK,      /* Must a FIFO group get nothing from `queue` yet? */
+    EVENT_HOLDS_LOG,       /* Must all of the log stay for now? */
+    EVENT_IS_UNREGISTERED, /* See registrar_is_unknown. */
     EVENT_AWAIT_REGISTRATION, /* Will it make the call in `wait`? */
     EVENT_SILENT_NAMESERVERS, /* It calls `silent` for each. */
     EVENT_NAMESERVER,         /* It sets `text`. */
@@ -96,6 +100,11 @@ struct front_event {
             const struct request *request;
             const struct json *body;
         } heartbeat;
+        struct {
+            const struct request *request;
+            void (*done)(void *ctx, int err, const struct dl_entry *e, const struct state_result *r);
+            void *ctx;
+        } route;
         struct jw *table;
         struct bld *metrics;
         const struct request *request;

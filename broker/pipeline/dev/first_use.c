@@ -11,6 +11,7 @@
 #include "broker/state/light/config.h"
 #include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 #include "common/protocol/internal_names.h"
 #include "common/protocol/known_properties.h"
 #include "common/protocol/lite.h"
@@ -82,15 +83,11 @@ static bool propose_topic(const struct front *f, struct str name, const char *ch
 }
 
 /* Our own programs ask for a route to learn whether a topic exists. */
-bool first_use_wants_topic(const struct front *f, const struct request *req, struct str topic)
+bool first_use_create_topic(const struct front *f, const struct request *req, proposed_fn done, void *ctx)
 {
+    struct str topic = remoting_str(req->cmd, "topic");
     return !f->stopped && may_define(f, topic) && !client_is_ours(req->reply.library) &&
-           !state_topic(f->state, topic);
-}
-
-void first_use_create_topic(const struct front *f, struct str topic, proposed_fn done, void *ctx)
-{
-    ENSURE(propose_topic(f, topic, "", false, done, ctx));
+           !state_topic(f->state, topic) && propose_topic(f, topic, "", false, done, ctx);
 }
 
 static void on_changed(void *request, int err, const struct dl_entry *e, const struct state_result *r)

@@ -10,14 +10,9 @@
 #include "broker/pipeline/context/context.h"
 #include "broker/pipeline/request/propose.h"
 
-/* In GET_SUBSCRIPTIONGROUP_CONFIG from the gRPC listener: the topic that a lite consumer names. */
-#define FIELD_LITE_PARENT "lmqLiteParent"
-
-/* Returns true if this request for a route should create its topic. A remoting consumer that starts before its producer
- * would otherwise ask again only after 30 s. */
-bool first_use_wants_topic(const struct front *f, const struct request *req, struct str topic);
-/* Proposes such a topic. `done` is called as by propose_command. */
-void first_use_create_topic(const struct front *f, struct str topic, proposed_fn done, void *ctx);
+/* Answers EVENT_CREATES_TOPIC: returns true if it has proposed the topic. A remoting consumer that starts before its
+ * producer would otherwise ask again only after 30 s. */
+bool first_use_create_topic(const struct front *f, const struct request *req, proposed_fn done, void *ctx);
 
 /* The next two return false if the request was taken over: it starts again after the change, or is refused. */
 

@@ -8,7 +8,6 @@
 #include "broker/protocols/grpc/telemetry.h"
 
 #include "broker/pipeline/clients/clients.h"
-#include "broker/pipeline/dev/first_use.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/grpc/client_settings.h"
 #include "broker/protocols/grpc/core/resource.h"
@@ -20,6 +19,7 @@
 #include "common/grpc/grpc_server.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 
 #define SETTINGS_MAX_BYTES  (256u << 10) /* This limits one client's encoded settings. */
 #define HEARTBEAT_MAX_BYTES (2u << 20)

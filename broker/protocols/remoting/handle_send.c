@@ -6,7 +6,6 @@
 #include "broker/messaging/produce/typed_send.h"
 #include "broker/pipeline/config/settings.h"
 #include "broker/pipeline/context/context.h"
-#include "broker/pipeline/dev/first_use.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "common/protocol/copies.h"
 #include "common/protocol/grpc_fields.h"
@@ -110,8 +109,6 @@ void handle_send(struct request *req)
     if (!send_decode(req, &in))
         return;
     struct str type = in.queue_id < 0 ? remoting_str(req->cmd, FIELD_MESSAGE_TYPE) : STR("");
-    if (handlers->f->settings->dev && !first_use_prepare_send(req, in.topic, type, in.properties))
-        return;
     if ((type.len > 0 && !typed_send_prepare(req, type, &in)) ||
         static_serves_send(handlers->statics, req, &in))
         return;

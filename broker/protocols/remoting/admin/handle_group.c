@@ -9,12 +9,12 @@
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/config/group_attributes.h"
 #include "broker/pipeline/creation/create.h"
-#include "broker/pipeline/dev/first_use.h"
 #include "broker/pipeline/request/joint.h"
 #include "broker/pipeline/responses/answer.h"
 #include "broker/protocols/remoting/admin/paging.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/grpc_fields.h"
 #include "proto/command.pb-c.h"
 
 #define GROUP_NODES_MAX 400000u
@@ -247,7 +247,7 @@ void handle_group_get(struct request *req)
         return;
     }
     const struct group *g = front_find_group(f, req, name);
-    if (!g || !first_use_bind_group(req, g))
+    if (!g)
         return;
     struct bld body = bld_of(FRONT_BODY_MAX);
     bld_str(&body, str_of(g->config_json));
