@@ -106,7 +106,10 @@ def describe(program):
 def live_keys():
     with open(os.path.join(ROOT, "broker", "pipeline", "config", "live_settings.c"), encoding="utf-8") as f:
         keys = re.search(r"live_keys\[\] = \{(.*?)\};", f.read(), re.S)[1]
-    return set(re.findall(r'"(\w+)"', keys.replace("LIVE_NAMESERVERS", '"namesrvAddr"')))
+    with open(os.path.join(ROOT, "common", "model", "retention.def"), encoding="utf-8") as f:  # The list includes this file.
+        retention = re.findall(r'^RETENTION\(\w+, "(\w+)"', f.read(), re.M)
+    assert retention
+    return {*retention, *re.findall(r'"(\w+)"', keys.replace("LIVE_NAMESERVERS", '"namesrvAddr"'))}
 
 
 def table(settings, live=()):

@@ -15,6 +15,7 @@ HEAD = """# Alerts
 <!-- Generated from deploy/prometheus/make_rules.py by tests/system/lib/alerts_page.py. -->
 
 [Monitoring](../../operate/monitoring.md) shows how to load these rules, and [Metrics](../metrics.md) explains their series.
+The console reports the same problems under the same names, unless an entry gives another name.
 """
 # The console's problem has the name of its alert, except for these.
 CONSOLE_PROBLEMS = {
@@ -45,7 +46,8 @@ def with_placeholders(template: str) -> str:
 
 def section(alert: make_rules.Alert) -> str:
     summary, remedy = map(with_placeholders, alert.en)
-    problems = " or ".join(f"`{name}`" for name in console_problems()[alert.name])
+    problems = " or ".join(f"`{name}`" for name in CONSOLE_PROBLEMS.get(alert.name, ()))
+    in_console = f"The console reports {problems}. " if problems else ""
     when = "as soon as this holds" if alert.wait == "0s" else f"when this has held for {alert.wait}"
     return f"""
 ## {alert.name}
@@ -54,7 +56,7 @@ def section(alert: make_rules.Alert) -> str:
 
 **Remedy:** {remedy}
 
-The console reports {problems}. The alert fires {when}:
+{in_console}The alert fires {when}:
 
 ```promql
 {alert.expr}
