@@ -246,6 +246,10 @@ int moment_read(const char *text, struct moment *out, struct err *err)
 {
     *out = (struct moment){0};
     tzset();
+    if (strcmp(text, "beginning") == 0 || strcmp(text, "end") == 0) {
+        out->ms = *text == 'b' ? 0 : INT64_MAX;
+        return 0;
+    }
     int64_t number;
     if (*text == '@' && str_to_i64(str_of(text + 1), &number) && number >= 0)
         return from_seconds(number, out, err);

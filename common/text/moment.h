@@ -8,9 +8,9 @@
 #define MOMENT_TEXT_SIZE 160u
 
 struct moment {
-    int64_t ms; /* since 1970; never negative */
+    int64_t ms; /* since 1970; never negative. "beginning" is 0, and "end" INT64_MAX. */
     /* How the text was understood, with the zone: "2026-12-27T00:00:00.000+08:00 (local time, TZ=Asia/Shanghai)". Empty
-     * for a number of ms, which is taken as it is. */
+     * for those two words, and for a number of ms, which is taken as it is. */
     char understood[MOMENT_TEXT_SIZE];
 };
 

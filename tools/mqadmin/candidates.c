@@ -111,9 +111,10 @@ static void offer_values(const struct admin_verb *v, char **words, const char *p
     struct err ignored; /* The line is not complete yet. */
     (void)!admin_read_options(&a, words, &ignored);
     const struct admin_option *o = admin_find_option(v, str_of(previous));
-    if (!o || admin_option_is_flag(o))
+    bool stands_alone = !o || admin_option_is_flag(o);
+    if (stands_alone)
         o = admin_name_option(v);
-    if (!o || (o->kind == OPT_NAME && admin_has(&a, o->letter)))
+    if (!o || ((stands_alone || o->kind == OPT_NAME) && admin_has(&a, o->letter)))
         return;
     names_loader *load = loader_for(o->name);
     if (load)
@@ -147,8 +148,10 @@ static bool is_covered_by_noun(const struct admin_verb *v, const char *typed)
 static void offer_subcommands(const struct admin_subject *const *subjects, const char *noun,
                               const char *typed)
 {
-    if (!noun)
+    if (!noun) {
         offer("help", typed);
+        offer("version", typed);
+    }
     for (const char *const *each = lookup_nouns; !noun && *each; each++)
         offer(*each, typed);
     const struct admin_verb *v;
@@ -173,7 +176,8 @@ void candidates_print(const struct admin_subject *const *subjects)
     if (typed[0] == '-' && strchr(typed, '='))
         previous = strsep(&typed, "=");
     char **words = all + (count > 2 && strcmp(all[1], "help") == 0 ? 2 : 1);
-    const struct admin_verb *v = lookup_take(subjects, words);
+    char name[ADMIN_NAME_SIZE];
+    const struct admin_verb *v = lookup_take(subjects, words, name);
     if (strcmp(previous, "--profile") == 0)
         offer_names(profile_list(), typed);
     else if (!v)

@@ -65,7 +65,7 @@ void completion_zsh(const struct admin_subject *const *subjects)
            "}\n"
            "local -a verbs=(\n");
     for (const char *const *noun = lookup_nouns; *noun; noun++)
-        printf("    '%s:Show and change %ss'\n", *noun, *noun);
+        printf("    '%s:The actions of %s'\n", *noun, *noun);
     each_verb(subjects, zsh_name);
     printf(")\n"
            "if [[ $CURRENT = 2 || $words[2] = help ]]; then _describe verb verbs; return; fi\n"

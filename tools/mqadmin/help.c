@@ -7,12 +7,14 @@
 #include "tools/mqadmin/refused.h"
 
 #define PURPOSE "administer a LedgerMQ cluster"
-#define TIME_FORMS \
-    "A time is yyyy-MM-dd HH:mm:ss[+08:00], an age such as 10m, or seconds or milliseconds since 1970."
+#define TIME_FORMS                                                                                     \
+    "A time is yyyy-MM-dd HH:mm:ss[+08:00], an age such as -2h or 10m, beginning, end, or seconds or " \
+    "milliseconds since 1970."
 
 static const char *const description[] = {
     "Subcommands that RocketMQ's mqadmin also has use the same options and columns. A name may be two words: "
-    "`spool list` is `spoolList`. Defaults are in parentheses. " TIME_FORMS,
+    "`spool list` is `spoolList`. Defaults are in parentheses. " TIME_FORMS
+    " `--since` and `--until` may stand for `--beginTimestamp` and `--endTimestamp`.",
     "Durations and sizes may have a unit, as in `30s` or `8MB`. A required topic, group, user or profile "
     "needs no option where `-h` shows NAME: `topic describe Orders`.",
     "The values of a repeatable option add up. If another option is repeated, its last value counts, with a "
@@ -65,8 +67,8 @@ static void print_summary(const struct admin_verb *v, FILE *to)
 void help_daily(const struct admin_subject *const *subjects)
 {
     const char *daily =
-        "topicsList topicDescribe topicCreate topicAlter produce tail groupList groupDescribe "
-        "userCreate profileUse clusterList doctor";
+        "topicsList topicDescribe topicCreate produce tail groupList groupLag groupReset dlqResend "
+        "userCreate profileUse doctor";
     printf("usage: mqadmin <subcommand> [NAME] [options]\n\n");
     for (struct str item; admin_next_item(&daily, " ", &item);) {
         char name[LOOKUP_NAME_SIZE];
@@ -78,7 +80,8 @@ void help_daily(const struct admin_subject *const *subjects)
            "Name the cluster with -n host:port, NAMESRV_ADDR or --profile NAME.\n\n"
            "mqadmin <subcommand> -h             shows its options and an example\n"
            "mqadmin help                        lists all subcommands\n"
-           "mqadmin help man|markdown|bash|zsh  prints the manual, or shell completion\n");
+           "mqadmin help man|markdown|bash|zsh  prints the manual, or shell completion\n"
+           "mqadmin version                     prints the version\n");
 }
 
 void help_starting(const struct admin_subject *const *subjects, const char *prefix, FILE *to)
@@ -102,9 +105,14 @@ void help_verbs(const struct admin_subject *const *subjects)
 void help_options(const struct admin_verb *v)
 {
     char name[LOOKUP_NAME_SIZE];
-    printf("usage: mqadmin %s%s [options]: %s\n", lookup_spell(v, name), admin_name_option(v) ? " NAME" : "",
-           v->meaning);
+    printf("usage: mqadmin %s", lookup_spell(v, name));
     const struct admin_option *o;
+    for (o = v->options; o->name; o++)
+        if (o == admin_name_option(v))
+            printf(admin_option_is_required(o) ? " NAME" : " [NAME]");
+        else if (admin_option_stands_alone(o))
+            printf(" <%s>", o->name);
+    printf(" [options]: %s\n", v->meaning);
     bool takes_time = false;
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
         takes_time |= strstr(o->name, "imestamp") || strstr(o->meaning, "this time");

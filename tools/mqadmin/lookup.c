@@ -12,17 +12,19 @@
 #define ROCKETMQ_TOPIC_LIST "topicList"
 #define OUR_TOPIC_LIST      "topicsList"
 
-const char *const lookup_nouns[] = {"topic", "group", "user", "profile", NULL};
+const char *const lookup_nouns[] = {"topic", "group", "user", "message", "dlq", "profile", NULL};
 
 /* Other tools have these words for our subcommands and actions. */
 static const struct synonym {
     const char *ours, *theirs;
-} synonyms[] = {{"groupList", "lag consumers"},
+} synonyms[] = {{"groupList", "consumers"},
+                {"groupLag", "lag"},
                 {"tail", "consume sub subscribe read follow"},
                 {"produce", "pub publish send"},
                 {"doctor", "health status check"},
                 {"clusterList", "brokers cluster"},
-                {"resetOffset", "seek rewind"},
+                {"groupReset", "seek rewind reset"},
+                {"userAllow", "grant acl"},
                 {"profileList", "context"},
                 {"list", "ls"},
                 {"describe", "info show get"},
@@ -76,7 +78,8 @@ static const char *name_of_action(const char *noun, const char *action, char tex
     return strcasecmp(join(noun, action, text), ROCKETMQ_TOPIC_LIST) == 0 ? OUR_TOPIC_LIST : text;
 }
 
-const struct admin_verb *lookup_take(const struct admin_subject *const *subjects, char **words)
+const struct admin_verb *lookup_take(const struct admin_subject *const *subjects, char **words,
+                                     char typed[ADMIN_NAME_SIZE])
 {
     words = lookup_skip_options(words);
     if (!words[0])
@@ -86,6 +89,10 @@ const struct admin_verb *lookup_take(const struct admin_subject *const *subjects
     size_t taken = v ? 1 : 2;
     if (!v && words[1])
         v = lookup_name(subjects, name_of_action(words[0], words[1], joined));
+    if (v && taken == 1)
+        join(v->name, "", typed);
+    else if (v)
+        snprintf(typed, ADMIN_NAME_SIZE, "%s %s", words[0], words[1]);
     for (; v && words[taken]; words++)
         words[0] = words[taken];
     if (v)

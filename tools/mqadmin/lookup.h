@@ -4,7 +4,7 @@
 
 #include "tools/mqadmin/cli/verb.h"
 
-#define LOOKUP_NAME_SIZE 64u
+#define LOOKUP_NAME_SIZE ADMIN_NAME_SIZE
 
 /* The subcommands that begin with one of these are shown as two words. NULL ends the list. */
 extern const char *const lookup_nouns[];
@@ -15,8 +15,10 @@ const struct admin_verb *lookup_at(const struct admin_subject *const *subjects, 
 const struct admin_verb *lookup_name(const struct admin_subject *const *subjects, const char *name);
 /* Returns the place of the first word after the shared options that may stand before a subcommand. */
 char **lookup_skip_options(char **words);
-/* Removes the one or two words of a subcommand, and leaves its options. If there is none, it returns NULL. */
-const struct admin_verb *lookup_take(const struct admin_subject *const *subjects, char **words);
+/* Removes the one or two words of a subcommand, and leaves its options. `typed` gets those words. If there is no such
+ * subcommand, it returns NULL. */
+const struct admin_verb *lookup_take(const struct admin_subject *const *subjects, char **words,
+                                     char typed[ADMIN_NAME_SIZE]);
 /* Returns the noun that this word is, also in the plural, or NULL. */
 const char *lookup_noun(const char *word);
 /* Returns `text`, with the name as help shows it: "topic create", but "updateTopic". */

@@ -89,7 +89,7 @@ static int run_once(struct admin *a)
         rc = whole_run(a, &err);
     fflush(stdout);
     if (rc != 0)
-        report_notice("%s: %s", a->verb->name, err.text);
+        report_notice("%s: %s", a->name, err.text);
     return rc;
 }
 
@@ -166,7 +166,8 @@ static int help(char **words)
         help_starting(subjects, lookup_noun(about), stdout);
         return EXIT_SUCCESS;
     }
-    const struct admin_verb *v = lookup_take(subjects, words);
+    char typed[ADMIN_NAME_SIZE];
+    const struct admin_verb *v = lookup_take(subjects, words, typed);
     if (!v)
         return no_such_verb(words);
     help_options(v);
@@ -181,10 +182,11 @@ int main(int argc, char **argv)
     }
     if (asks_for_help(argv[1]))
         return help(argv + 2);
-    if (strcmp(argv[1], "--version") == 0)
+    if (strcmp(argv[1], "--version") == 0 || strcmp(*lookup_skip_options(argv + 1), "version") == 0)
         return version_print("mqadmin");
     char **words = argv + 1;
-    struct admin a = {.verb = lookup_take(subjects, words)};
+    struct admin a = {0};
+    a.verb = lookup_take(subjects, words, a.name);
     if (!a.verb) {
         words = lookup_skip_options(words);
         return asks_for_help(words[1]) ? help(words) : no_such_verb(words);

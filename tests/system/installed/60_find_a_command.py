@@ -31,6 +31,7 @@ def help_begins_with_one_screen(root):
     assert "topic create" in screen and len(re.findall(r"^  \w", screen, re.M)) == 12, screen
     assert "group alter" in user.admin("group -h") == user.admin("help group")
     assert "--retention" in user.admin("help topic alter") == user.admin("topic alter -h")
+    assert user.admin("version") == user.admin("--version")
 
 
 def every_subcommand_has_an_example_that_parses(root):
@@ -51,7 +52,7 @@ def every_subcommand_has_an_example_that_parses(root):
 
 def near_misses_get_a_suggestion(root):
     user = ShellUser(root)
-    for typed, meant in (("createTopic T", '"topic create"'), ("listTopics", '"topic list"'), ("lag", '"group list"'),
+    for typed, meant in (("createTopic T", '"topic create"'), ("listTopics", '"topic list"'), ("lag", '"group lag"'),
                          ("topic rm T", '"topic delete"'), ("describe group G", '"group describe"'), ("doktor", '"doctor"'),
                          ("groups list", '"group list"'), ("topic ls", '"topic list"'),
                          ("topic create T --retension 1d", "--retention"),
@@ -59,6 +60,16 @@ def near_misses_get_a_suggestion(root):
         assert f"did you mean {meant}?" in user.admin(typed, 2), typed
     assert "did you mean" not in user.admin("xylophone", 2) + user.admin("topic list --xylophone", 2)
     assert "topic is missing" in user.admin("topic delete ''", 2) and "takes one topic" in user.admin("topic delete A B", 2)
+    assert "takes one" in user.admin("backlog A B", 2)
+
+
+def errors_name_what_was_typed(root):
+    user = ShellUser(root, NAMESRV_ADDR=NAMESRV)
+    for typed in "topic create", "topicCreate", "topic list", "dlq list", "dlqList", "spool list":
+        assert f'mqadmin: {typed} has no option "--xylophone"; mqadmin {typed} -h' in user.admin(f"{typed} --xylophone", 2)
+    for typed in "group describe", "groupDescribe":
+        assert f"mqadmin: {typed}: the group is missing" in user.admin(typed, 2)
+        assert f"mqadmin: {typed}: " in user.admin(f"{typed} G", 1)
 
 
 def completion_knows_names(root):
@@ -81,5 +92,5 @@ def completion_knows_names(root):
 
 if __name__ == "__main__":
     TESTS = (help_begins_with_one_screen, every_subcommand_has_an_example_that_parses, near_misses_get_a_suggestion,
-             completion_knows_names)
+             errors_name_what_was_typed, completion_knows_names)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -247,8 +247,8 @@ def test_manual_and_completion(root):
         script = page["bash"] + 'COMP_LINE="mqadmin $*"; COMP_POINT=${#COMP_LINE}; _mqadmin "$0"; echo "${COMPREPLY[@]}"'
         return subprocess.check_output(["bash", "-c", script, MQADMIN, *words], text=True).split()
 
-    nouns = "topic", "group", "user", "profile"
-    assert complete("") == ["help", *nouns, *(verb for verb in verbs if not verb.startswith(nouns))]
+    nouns = "topic", "group", "user", "message", "dlq", "profile"
+    assert complete("") == ["help", "version", *nouns, *(verb for verb in verbs if not verb.startswith(nouns))]
     assert complete("topicR") == ["topicRoute"]
     assert complete("deleteTopic", "-t", "T", "--d") == ["--discard", "--dry-run"] and complete("importMessages", "-f", "") == []
     assert "createUser" in admin("updateAclConfig", want=1) and "transferLeader" in admin("getControllerConfig", want=1)

@@ -2,6 +2,7 @@
 """mqadmin topic, group and user: create changes nothing that exists, and alter changes only what is named."""
 
 import os
+import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -15,7 +16,7 @@ from selection import long_case
 from shell_user import ShellUser
 from static_topics import Cluster
 
-DELETE_GROUP, DELETE_TOPIC = 207, 215
+COMMIT, DELETE_GROUP, DELETE_TOPIC = 15, 207, 215
 
 
 def start(root, names="ab", **settings):
@@ -61,6 +62,39 @@ def each_broker_group_keeps_what_is_not_named(root):
     assert settings_of(user, "topic", "T") == {
         name: topics[name] | {"attributes": {"message.type": "FIFO", "trace": traces[name]}} for name in "ab"}
     assert settings_of(user, "group", "G") == {name: groups[name] | {"retryMaxTimes": 3} for name in "ab"}
+
+
+def a_reset_takes_all_topics_and_can_be_undone(root):
+    cluster, user = start(root, "a")
+    client = cluster.at("a")
+    for topic in "T", "U":
+        user.admin(f"topic create {topic} --queues 1")
+        for _ in range(3):
+            client.put(topic, b"x")
+        client.call(COMMIT, {"consumerGroup": "G", "topic": topic, "queueId": 0, "commitOffset": 1})
+
+    def offsets():
+        return [row["consumerOffset"] for row in user.value("group describe G")["queues"]]
+
+    assert user.value("group reset G --to end --dry-run")["skipped"] == 4 and offsets() == [1, 1]
+    undo = re.findall("^To undo: mqadmin (.*)", user.admin("group reset G --to end"), re.M)
+    assert offsets() == [3, 3]
+    for line in undo:
+        user.admin(line)
+    assert offsets() == [1, 1]
+    for line, after in (("group reset G --to beginning --topic U", [1, 0]), ("group reset G --to -2h", [0, 0]),
+                        ("group reset G --topic T --broker a --queue 0 --offset 2", [2, 0]),
+                        ("resetOffset -g G -t U -s end", [2, 3]), ("resetOffset -g G -t T -s beginning", [0, 3])):
+        user.admin(line)
+        assert offsets() == after, line
+    for line, cause in (("G", "--to"), ("G --to end --offset 1", "--to"), ("G --offset 1", "--queue"), ("Typo --to end", "--topic"),
+                        ("G --to end --queue 0", "--broker"), ("G --to soon", "--to soon is no time"),
+                        ("Typo --to end --topic T", "Typo"), ("G --to end --topic ''", "topic")):
+        assert cause in user.admin(f"group reset {line}", 1), line
+    assert offsets() == [0, 3]
+    for line in "group lag G", "group lag", "backlog G":
+        until(lambda line=line: {row["topic"]: row["lag"] for row in user.value(line)} == {"T": 3, "U": 0}, line)
+    assert "no running broker has the group Typo" in user.admin("group lag Typo")
 
 
 @long_case
@@ -191,7 +225,7 @@ def without_an_address_only_a_development_broker_is_used(root):
 
 if __name__ == "__main__":
     TESTS = (the_page_works, each_broker_group_keeps_what_is_not_named, wrong_input_changes_nothing, deletions_are_judged,
-             an_interrupted_creation_is_finished,
+             an_interrupted_creation_is_finished, a_reset_takes_all_topics_and_can_be_undone,
              a_group_that_is_down_follows, one_of_several_clusters_must_be_named, users_keep_what_is_not_named,
              without_an_address_only_a_development_broker_is_used)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -12,8 +12,7 @@ void following_print(const struct admin *a, const char *member)
 
 void following_print_missed(struct admin *a, const char *member)
 {
-    report_notice("%s: incomplete, a whole broker group is down: %s; " GROUP_DOWN_CURE "", a->verb->name,
-                  member);
+    report_notice("%s: incomplete, a whole broker group is down: %s; " GROUP_DOWN_CURE "", a->name, member);
     a->exit_status = EXIT_FAILURE;
 }
 
@@ -39,8 +38,7 @@ static void print_member(struct admin *a, const struct runner *r, const char *me
 
 static void print_kept(struct admin *a, const char *what)
 {
-    report_notice("%s: a broker group that is down keeps its %s: repeat this when it is back", a->verb->name,
-                  what);
+    report_notice("%s: a broker group that is down keeps its %s: repeat this when it is back", a->name, what);
     a->exit_status = EXIT_FAILURE;
 }
 

@@ -2,6 +2,7 @@
 #include "tools/mqadmin/cli/verb.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -81,15 +82,28 @@ const struct admin_option *admin_find_option(const struct admin_verb *v, struct 
         if ((word.len == 2 && word.p[0] == '-' && word.p[1] == o->letter) ||
             (str_starts(word, "--") && admin_same_name((struct str){word.p + 2, word.len - 2}, o->name)))
             break;
+    if (!o && (str_is(word, "--since") || str_is(word, "--until")))
+        return admin_find_option(v,
+                                 str_is(word, "--since") ? STR("--beginTimestamp") : STR("--endTimestamp"));
     return o;
 }
 
 const struct admin_option *admin_name_option(const struct admin_verb *v)
 {
     for (const struct admin_option *o = v->options; o->name; o++)
-        if (o->kind == OPT_NAME)
+        if (admin_option_stands_alone(o))
             return o;
     return NULL;
+}
+
+/* Returns the option that takes the next word without an option. If all have a value, it is the last, or else NULL. */
+static const struct admin_option *next_name_option(const struct admin *a)
+{
+    const struct admin_option *found = NULL;
+    for (const struct admin_option *o = a->verb->options; o->name; o++)
+        if (admin_option_stands_alone(o) && (!found || admin_has(a, found->letter)))
+            found = o;
+    return found;
 }
 
 /* A part of a name, such as --cluster for --clusterName, is a better guess than a similar name. */
@@ -110,13 +124,13 @@ static const char *guess_option(const struct admin_verb *v, const char *word)
     return n.name;
 }
 
-static int refuse_option(const struct admin_verb *v, const char *word, struct err *err)
+static int refuse_option(const struct admin *a, const char *word, struct err *err)
 {
-    const char *guess = word[0] == '-' ? guess_option(v, word) : NULL;
+    const char *guess = word[0] == '-' ? guess_option(a->verb, word) : NULL;
     if (guess)
-        return err_set(err, ERR_INVALID, "%s has no option \"%s\"; did you mean --%s?", v->name, word, guess);
-    return err_set(err, ERR_INVALID, "%s has no option \"%s\"; mqadmin %s -h lists them", v->name, word,
-                   v->name);
+        return err_set(err, ERR_INVALID, "%s has no option \"%s\"; did you mean --%s?", a->name, word, guess);
+    return err_set(err, ERR_INVALID, "%s has no option \"%s\"; mqadmin %s -h lists them", a->name, word,
+                   a->name);
 }
 
 /* Overwrites the word of the command line, which every user of the machine can read, and returns a copy. */
@@ -183,11 +197,10 @@ static int take_value(struct admin *a, const struct admin_option *o, const char 
 
 static int take_option(struct admin *a, const struct admin_option *o, const char *value, struct err *err)
 {
-    if (o->kind == OPT_NAME && admin_has(a, o->letter))
-        return err_set(err, ERR_INVALID, "%s takes one %s, but got \"%s\" and \"%s\"", a->verb->name, o->name,
-                       admin_value(a, o->letter), value);
+    if (o->kind == OPT_SHORTCUT)
+        return take_value(a, o - 1, o->name, err);
     if (o == &profile && a->verb->flags & VERB_LOCAL)
-        return err_set(err, ERR_INVALID, "%s asks no cluster, so --profile has no effect", a->verb->name);
+        return err_set(err, ERR_INVALID, "%s asks no cluster, so --profile has no effect", a->name);
     if (o->kind == OPT_REFUSED)
         return err_set(err, ERR_INVALID, "--%s is %s", o->name, admin_option_meaning(o));
     if (o->kind == OPT_UNUSED || o->kind == OPT_UNUSED_FLAG)
@@ -202,22 +215,23 @@ static int check_complete(struct admin *a, struct err *err)
     const struct admin_verb *v = a->verb;
     for (const struct admin_option *o = v->options; o->name; o++)
         if (o->kind != OPT_NAME && admin_option_is_required(o) && !admin_has(a, o->letter))
-            return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", v->name, o->letter, o->name);
+            return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", a->name, o->letter, o->name);
     const struct admin_option *name = admin_name_option(v);
-    if (name && str_of(admin_value(a, name->letter)).len == 0)
-        return err_set(err, ERR_INVALID, "%s: the %s is missing", v->name, name->name);
+    if (name && name->kind == OPT_NAME && str_of(admin_value(a, name->letter)).len == 0)
+        return err_set(err, ERR_INVALID, "%s: the %s is missing", a->name, name->name);
     return 0;
 }
 
 int admin_read_options(struct admin *a, char **words, struct err *err)
 {
+    bool stood_alone[UCHAR_MAX + 1] = {false}; /* by letter */
     for (const char *word; (word = *words++);) {
         bool is_name = word[0] != '-';
         size_t len = strcspn(word, "="); /* --topic=T */
         const struct admin_option *o =
-            is_name ? admin_name_option(a->verb) : admin_find_option(a->verb, (struct str){word, len});
+            is_name ? next_name_option(a) : admin_find_option(a->verb, (struct str){word, len});
         if (!o || (admin_option_is_flag(o) && word[len]))
-            return refuse_option(a->verb, word, err);
+            return refuse_option(a, word, err);
         if (o == &help) {
             a->help = true;
             return 0;
@@ -234,6 +248,10 @@ int admin_read_options(struct admin *a, char **words, struct err *err)
         /* `-v $EMPTY --dry-run` in a script must not become a real run with the value "--dry-run". */
         if (!value || strcmp(value, "--dry-run") == 0)
             return err_set(err, ERR_INVALID, "%s wants a value", word);
+        stood_alone[(unsigned char)o->letter] |= is_name;
+        if ((stood_alone[(unsigned char)o->letter] || o->kind == OPT_NAME) && admin_has(a, o->letter))
+            return err_set(err, ERR_INVALID, "%s takes one %s, but got \"%s\" and \"%s\"", a->name, o->name,
+                           admin_value(a, o->letter), value);
         int rc = take_option(a, o, value, err);
         if (rc != 0)
             return rc;
@@ -298,16 +316,37 @@ int admin_quantity(const struct admin *a, char letter, const char *unit, int64_t
     return 0;
 }
 
+/* A subcommand of two words is written with long options. */
+static const char *spell_option(const struct admin *a, char letter, char text[ADMIN_NAME_SIZE])
+{
+    if (strchr(a->name, ' '))
+        snprintf(text, ADMIN_NAME_SIZE, "--%s", own_option(a, letter)->name);
+    else
+        snprintf(text, ADMIN_NAME_SIZE, "-%c", letter);
+    return text;
+}
+
 int admin_moment(const struct admin *a, char letter, int64_t def, int64_t *out_ms, struct err *err)
 {
     const char *text = admin_value(a, letter);
     struct moment moment = {.ms = def};
+    char option[ADMIN_NAME_SIZE];
     if (text && moment_read(text, &moment, err) != 0)
-        return err_set(err, ERR_INVALID, "-%c %s is no time: %s", letter, text, err->text);
+        return err_set(err, ERR_INVALID, "%s %s is no time: %s", spell_option(a, letter, option), text,
+                       err->text);
     if (moment.understood[0] != '\0')
-        escape_fprintf(stderr, "mqadmin: -%c %s is %s\n", letter, text, moment.understood);
+        escape_fprintf(stderr, "mqadmin: %s %s is %s\n", spell_option(a, letter, option), text,
+                       moment.understood);
     *out_ms = moment.ms;
     return 0;
+}
+
+int admin_reset_moment(const struct admin *a, char letter, int64_t *out_ms, struct err *err)
+{
+    *out_ms = -1;
+    if (admin_allows(a, letter, "end") || admin_allows(a, letter, "now") || admin_allows(a, letter, "-1"))
+        return 0;
+    return admin_moment(a, letter, 0, out_ms, err);
 }
 
 int admin_period(const struct admin *a, char begin_letter, int64_t *begin_ms, int64_t *end_ms,

@@ -13,6 +13,7 @@
 #define ADMIN_OPTIONS_MAX 16u /* of a verb, and the empty one that ends them */
 #define ADMIN_VERBS_MAX   16u /* of a subject, and the NULL that ends them */
 #define ADMIN_FILES_MAX   256u
+#define ADMIN_NAME_SIZE   80u /* of a subcommand or an option, as it is typed */
 
 enum option_kind {
     OPT_FLAG,     /* has no value */
@@ -25,6 +26,8 @@ enum option_kind {
     OPT_UNUSED, /* as OPT_VALUE, for RocketMQ's scripts; it causes a notice, and `meaning` begins with NO_EFFECT */
     OPT_UNUSED_FLAG, /* the same without a value */
     OPT_REFUSED, /* RocketMQ's, with a value; `meaning` begins with "refused: " and says what to do instead */
+    OPT_SHORTCUT, /* a flag that gives its own name as a value to the option before it */
+    OPT_MASK = 0x0f,
     /* One of these may be added to OPT_VALUE or OPT_REQUIRED. The values of a repeated option then add up. */
     LIST_COMMAS = 0x10,
     LIST_SEMICOLONS = 0x20,
@@ -32,6 +35,9 @@ enum option_kind {
     LIST_TAGS = 0x40,  /* "a || b" */
     LIST_FILES = 0x50, /* They are in `files` of struct admin; a verb has one such option at most. */
     LIST_MASK = 0x70,
+    /* This may be added to OPT_VALUE or OPT_REQUIRED too. Words without an option go to such options in their order. */
+    STANDS_ALONE = 0x80,
+    OPT_SECOND_NAME = OPT_REQUIRED | STANDS_ALONE, /* It follows an OPT_NAME. */
 };
 
 struct admin_option {
@@ -48,12 +54,17 @@ const char *admin_option_meaning(const struct admin_option *o);
 
 static inline bool admin_option_is_flag(const struct admin_option *o)
 {
-    return o->kind == OPT_FLAG || o->kind == OPT_UNUSED_FLAG;
+    return o->kind == OPT_FLAG || o->kind == OPT_UNUSED_FLAG || o->kind == OPT_SHORTCUT;
 }
 
 static inline bool admin_option_is_required(const struct admin_option *o)
 {
-    return (o->kind & ~LIST_MASK) == OPT_REQUIRED || o->kind == OPT_NAME;
+    return (o->kind & OPT_MASK) == OPT_REQUIRED || o->kind == OPT_NAME;
+}
+
+static inline bool admin_option_stands_alone(const struct admin_option *o)
+{
+    return o->kind & STANDS_ALONE || o->kind == OPT_NAME;
 }
 
 enum verb_flags {
@@ -75,6 +86,7 @@ enum verb_flags {
 /* One call of a verb. */
 struct admin {
     const struct admin_verb *verb;
+    char name[ADMIN_NAME_SIZE]; /* as it was typed, for messages: "topic create" or "topicCreate" */
     const char *values[ADMIN_OPTIONS_MAX]; /* by position among the verb's options */
     const char *files[ADMIN_FILES_MAX];
     uint32_t file_count;
@@ -113,7 +125,7 @@ struct admin_subject {
 const struct admin_option *admin_option_at(const struct admin_verb *v, uint32_t at);
 /* Returns the option that a word such as "-t" or "--topic" names, or NULL. */
 const struct admin_option *admin_find_option(const struct admin_verb *v, struct str word);
-/* Returns the verb's OPT_NAME, or NULL. */
+/* Returns the verb's first option whose value may stand alone, or NULL. */
 const struct admin_option *admin_name_option(const struct admin_verb *v);
 /* Verbs and long options may be written in any case. */
 bool admin_same_name(struct str word, const char *name);
@@ -136,6 +148,8 @@ int admin_quantity(const struct admin *a, char letter, const char *unit, int64_t
                    int64_t max, int64_t *out, struct err *err) MUSTCHECK;
 /* A time in a form of common/text/moment.h; absent: def. How it was understood is printed on stderr. */
 int admin_moment(const struct admin *a, char letter, int64_t def, int64_t *out_ms, struct err *err) MUSTCHECK;
+/* The time to which offsets are reset. It is -1, the end of each queue, for "end", "now" and "-1", and if absent. */
+int admin_reset_moment(const struct admin *a, char letter, int64_t *out_ms, struct err *err) MUSTCHECK;
 /* The moments of -`begin_letter` (0) and -e (INT64_MAX). ERR_INVALID also when they run backwards. */
 int admin_period(const struct admin *a, char begin_letter, int64_t *begin_ms, int64_t *end_ms,
                  struct err *err) MUSTCHECK;

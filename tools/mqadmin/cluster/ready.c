@@ -116,7 +116,7 @@ static int ask_until(struct admin *a, const struct question *q, const struct add
         if (is_final || now_ms >= end_ms)
             return rc;
         if (now_ms >= progress_ms) {
-            report_notice("%s: waiting: %s", a->verb->name, rc == 0 ? v->why : err->text);
+            report_notice("%s: waiting: %s", a->name, rc == 0 ? v->why : err->text);
             progress_ms = now_ms + PROGRESS_MS;
         }
         asker_pause(a->site.asker, POLL_MS);

@@ -1,4 +1,4 @@
-/* groups.c - group list, describe, create, alter and delete. A group may have settings, offsets, or both. */
+/* groups.c - the actions for consumer groups. A group may have settings, offsets, or both. */
 #include "admin/plans/groups.h"
 
 #include <stdlib.h>
@@ -8,6 +8,8 @@
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/daily/names.h"
 #include "tools/mqadmin/daily/objects.h"
+#include "tools/mqadmin/topics/backlog.h"
+#include "tools/mqadmin/topics/offsets.h"
 #include "tools/mqadmin/topics/survey.h"
 
 #define GROUP_OPTIONS {'g', "group", OPT_NAME, "consumer group"}, ONE_CLUSTER_OPTION
@@ -146,6 +148,44 @@ static const struct admin_verb describe_verb = {"groupDescribe",
                                                 OBJECT_READS | VERB_OF_CLUSTER,
                                                 {GROUP_OPTIONS}};
 
+/* ---- lag and reset ---- */
+
+static const struct admin_verb lag_verb = {
+    "groupLag",
+    "Show how far groups are behind, with causes and remedies",
+    backlog_report,
+    OBJECT_READS | VERB_OF_TOPIC,
+    {{'g', "group", OPT_VALUE | STANDS_ALONE, "this consumer group only"},
+     {'t', "topic", OPT_VALUE, "this topic only"},
+     ONE_CLUSTER_OPTION}};
+
+static int reset_group(struct admin *a, struct err *err)
+{
+    if (admin_has(a, 's') == admin_has(a, 'o'))
+        return err_set(err, ERR_INVALID, "give either --to, with beginning, end or a time, or --offset");
+    if (admin_has(a, 'o') && !admin_has(a, 'q'))
+        return err_set(err, ERR_INVALID, "--offset needs --topic, --broker and --queue");
+    if (admin_has(a, 'q') && !(admin_has(a, 'b') && admin_has(a, 't')))
+        return err_set(err, ERR_INVALID, "--queue needs --topic and --broker");
+    int rc = offsets_reset_topics(a, err);
+    if (rc == ERR_NOT_FOUND && !admin_has(a, 't'))
+        return err_set(err, rc, "%s; check its name, or give --topic", err->text);
+    return rc;
+}
+
+static const struct admin_verb reset_verb = {
+    "groupReset",
+    "Move a consumer group's offsets to a time",
+    reset_group,
+    PLANNING_FLAGS | VERB_ONE_CLUSTER | VERB_OF_TOPIC,
+    {GROUP_OPTIONS,
+     {'s', "to", OPT_VALUE, "go on at this time; end or now skips the backlog"},
+     {'t', "topic", OPT_VALUE, "this topic only (all that the group reads)"},
+     {'b', "broker", OPT_VALUE, "this broker group only"},
+     {'q', "queue", OPT_VALUE, "with --topic and --broker: this queue only"},
+     {'o', "offset", OPT_VALUE, "with --queue: this offset instead of a time"},
+     FORCE_OPTION}};
+
 /* ---- create, alter and delete ---- */
 
 static int put_settings(const struct admin *a, struct jw *w, struct err *err)
@@ -201,4 +241,5 @@ static const struct admin_verb delete_verb = {
     {GROUP_OPTIONS, DISCARD_OPTION}};
 
 const struct admin_subject daily_group_verbs = {
-    "Consumer groups by name", {&list_verb, &describe_verb, &create_verb, &alter_verb, &delete_verb}};
+    "Consumer groups by name",
+    {&list_verb, &describe_verb, &lag_verb, &reset_verb, &create_verb, &alter_verb, &delete_verb}};

@@ -108,5 +108,5 @@ int objects_require_change(const struct admin *a, const char *letters, struct er
 {
     if (admin_has_any(a, letters))
         return 0;
-    return err_set(err, ERR_INVALID, "no setting is named; mqadmin %s -h lists them", a->verb->name);
+    return err_set(err, ERR_INVALID, "no setting is named; mqadmin %s -h lists them", a->name);
 }

@@ -11,6 +11,7 @@
 #include "tools/mqadmin/messages/transfer.h"
 
 #define SHOWN_DEFAULT 100
+#define GROUP_OPTION  {'g', "consumerGroup", OPT_REQUIRED | STANDS_ALONE, "consumer group"}
 
 static int open_letters(struct admin *a, struct letters *letters, struct err *err)
 {
@@ -84,13 +85,12 @@ static int dlq_list(struct admin *a, struct err *err)
     return rc;
 }
 
-static const struct admin_verb dlq_list_verb = {"dlqList",
-                                                "List a consumer group's dead letters",
-                                                dlq_list,
-                                                VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
-                                                {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
-                                                 FILTER_OPTIONS("dead"),
-                                                 {'c', "messageNumber", OPT_VALUE, "maximum number (100)"}}};
+static const struct admin_verb dlq_list_verb = {
+    "dlqList",
+    "List a consumer group's dead letters",
+    dlq_list,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
+    {GROUP_OPTION, FILTER_OPTIONS("dead"), {'c', "messageNumber", OPT_VALUE, "maximum number (100)"}}};
 
 static int dlq_export(struct admin *a, struct err *err)
 {
@@ -101,12 +101,11 @@ static int dlq_export(struct admin *a, struct err *err)
     return rc;
 }
 
-static const struct admin_verb dlq_export_verb = {
-    "dlqExport",
-    "Write dead letters to a file, one JSON object a line",
-    dlq_export,
-    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
-    {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"}, FILTER_OPTIONS("dead"), OUTPUT_OPTION}};
+static const struct admin_verb dlq_export_verb = {"dlqExport",
+                                                  "Write dead letters to a file, one JSON object a line",
+                                                  dlq_export,
+                                                  VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
+                                                  {GROUP_OPTION, FILTER_OPTIONS("dead"), OUTPUT_OPTION}};
 
 /* ---- dlqResend ---- */
 
@@ -195,8 +194,8 @@ static int resend_named(struct resending *r, struct err *err)
     int rc = scan_all(&r->letters.scan, resend_letter, r, err);
     if (rc == 0 && r->left > 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "%" PRId64 " of these ids are not among the dead letters of group %s (dlqList)",
-                       r->left, admin_value(r->a, 'g'));
+                       "%" PRId64 " of these ids are not among the dead letters of group %s (%s)", r->left,
+                       admin_value(r->a, 'g'), strchr(r->a->name, ' ') ? "dlq list" : "dlqList");
     return rc;
 }
 
@@ -262,9 +261,10 @@ static const struct admin_verb dlq_resend_verb = {
     "Redeliver dead letters to their consumer group",
     dlq_resend,
     VERB_CHANGES | VERB_NAMESRV | VERB_OF_CLUSTER,
-    {{'g', "consumerGroup", OPT_REQUIRED, "consumer group"},
+    {GROUP_OPTION,
      {'i', "msgId", OPT_REQUIRED | LIST_COMMAS,
       "offset message ids with commas; or all, except those that an unfiltered \"all\" has resent"},
+     {'A', "all", OPT_SHORTCUT, "the same as -i all"},
      FILTER_OPTIONS("dead"),
      {'t', "topic", OPT_VALUE, "to a topic instead, for all groups that read it"},
      {'O', "overwrite", OPT_FLAG, "with -t: replace newer values in a compacted topic"},

@@ -194,8 +194,11 @@ static void report_verdict(struct admin *a, const struct books *b)
 static int read_minutes(const struct admin *a, struct books *b, struct err *err)
 {
     int64_t begin_ms, end_ms;
-    if (admin_moment(a, 'e', b->now_ms - SETTLED_MS, &end_ms, err) ||
-        admin_moment(a, 'b', end_ms - (DEFAULT_MINUTES - 1) * TALLY_MINUTE_MS, &begin_ms, err))
+    if (admin_moment(a, 'e', b->now_ms - SETTLED_MS, &end_ms, err))
+        return ERR_INVALID;
+    if (end_ms == INT64_MAX)
+        end_ms = b->now_ms;
+    if (admin_moment(a, 'b', end_ms - (DEFAULT_MINUTES - 1) * TALLY_MINUTE_MS, &begin_ms, err))
         return ERR_INVALID;
     b->first_minute = begin_ms / TALLY_MINUTE_MS;
     int64_t minutes = end_ms / TALLY_MINUTE_MS - b->first_minute + 1;

@@ -1,4 +1,6 @@
 /* backlog.c - which groups are behind, why, and what helps: the console's diagnosis (admin/stats/summary.h). */
+#include "tools/mqadmin/topics/backlog.h"
+
 #include "admin/messages/jsonl.h"
 #include "admin/operations.h"
 #include "admin/stats/summary.h"
@@ -211,7 +213,7 @@ static void report_census(struct admin *a, const struct route *cluster, const st
     free(rows);
 }
 
-static int backlog(struct admin *a, struct err *err)
+int backlog_report(struct admin *a, struct err *err)
 {
     struct route *r;
     int rc = admin_cluster_named(a, admin_value(a, 'c'), &r, err);
@@ -239,9 +241,9 @@ static int backlog(struct admin *a, struct err *err)
 static const struct admin_verb backlog_verb = {
     "backlog",
     "List lagging groups, the worst first, with causes and remedies",
-    backlog,
+    backlog_report,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
-    {{'g', "groupName", OPT_VALUE, "this group only"},
+    {{'g', "groupName", OPT_VALUE | STANDS_ALONE, "this group only"},
      {'t', "topic", OPT_VALUE, "this topic only"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
 

@@ -259,8 +259,8 @@ static const struct admin_verb group_info_verb = {
 
 static int reset_offset(struct admin *a, struct err *err)
 {
-    int64_t ms = -1; /* the end of each queue */
-    int rc = admin_allows(a, 's', "now") ? 0 : admin_moment(a, 's', 0, &ms, err);
+    int64_t ms;
+    int rc = admin_reset_moment(a, 's', &ms, err);
     if (rc)
         return rc;
     bool is_plain = str_starts(str_of(admin_value(a, 'l')), LIGHT_PREFIX);

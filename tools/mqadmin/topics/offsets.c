@@ -1,6 +1,7 @@
 /* offsets.c - verbs that move the offsets of a consumer group, and getConsumerStatus. */
-#include "admin/plans/offsets.h"
+#include "tools/mqadmin/topics/offsets.h"
 
+#include "admin/plans/offsets.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "common/protocol/queue_key.h"
@@ -9,24 +10,24 @@
 
 #define GROUP_OPTION   {'g', "group", OPT_REQUIRED, "the consumer group"}
 #define TOPIC_OPTION   {'t', "topic", OPT_REQUIRED, "the topic"}
-#define FORCE_OPTION   {'f', "force", OPT_VALUE, "false: no offset moves forward (true)"}
 #define CLUSTER_OPTION {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}
 #define MOVES          (PLANNING_FLAGS | VERB_OF_TOPIC)
 
 /* ---- reporting ---- */
 
-static void report_queues(struct admin *a, const struct plan *p)
+static void report_queues(struct admin *a, const struct plan *p, bool names_topics)
 {
     static const struct column columns[] = {
-        {"#brokerName", "brokerName", -32}, {"#queueId", "queueId", -8},
-        {"#offset", "offset", -12},         {"#before", "before", -12},
-        {"#skipped", "skipped", -12},       {"#repeated", "repeated", -12},
-        {"#result", "result", 0},           {0}};
-    report_table(a, "queues", columns);
+        {"#topic", "topic", -24},       {"#brokerName", "brokerName", -32}, {"#queueId", "queueId", -8},
+        {"#offset", "offset", -12},     {"#before", "before", -12},         {"#skipped", "skipped", -12},
+        {"#repeated", "repeated", -12}, {"#result", "result", 0},           {0}};
+    report_table(a, "queues", names_topics ? columns : columns + 1);
     for (uint32_t at = 0; at < p->count; at++) {
         const struct step *s = &p->steps[at];
         const int64_t numbers[] = {s->queue_id, value_number(s->after), value_number(s->before), s->skipped,
                                    s->repeated};
+        if (names_topics)
+            report_text(a, s->topic);
         report_text(a, s->broker);
         for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++)
             report_known(a, numbers[i] >= 0, numbers[i]);
@@ -38,14 +39,16 @@ static void report_queues(struct admin *a, const struct plan *p)
     report_field(a, sums.uncounted > 0 ? "Queues without a committed offset, not counted: " : NULL,
                  "uncounted");
     report_i64(a, sums.uncounted);
+    report_field(a, "Consumers online: ", "online");
+    report_bool(a, plan_warns(p, "clientsOnline"));
 }
 
-/* For setOffsets. */
-static void list_old_offsets(struct bld *list, const struct plan *p)
+/* Lists for setOffsets the steps from `first` on that have its topic. Returns the step behind them. */
+static const struct step *list_old_offsets(struct bld *list, const struct plan *p, const struct step *first)
 {
     const char *broker = "";
-    for (uint32_t i = 0; i < p->count; i++) {
-        const struct step *s = &p->steps[i];
+    const struct step *s = first;
+    for (; s < p->steps + p->count && strcmp(s->topic, first->topic) == 0; s++) {
         if (s->result != STEP_DONE && s->result != STEP_UNCHANGED && s->result != STEP_UNKNOWN)
             continue;
         if (strcmp(s->broker, broker) == 0)
@@ -55,23 +58,45 @@ static void list_old_offsets(struct bld *list, const struct plan *p)
         bld_fmt(list, "%lld=%lld", (long long)s->queue_id, (long long)value_number(s->before));
         broker = s->broker;
     }
+    return s;
+}
+
+static void note_undo(struct admin *a, const struct step *s, struct str list)
+{
+    report_note(a, "To undo: mqadmin setOffsets -n '%s' -g '%s' -t '%s' -o '%.*s'\n", a->namesrv_text,
+                s->group, s->topic, (int)list.len, list.p);
 }
 
 static void report_move(struct admin *a, const struct plan *p)
 {
-    report_queues(a, p);
-    report_field(a, "Consumers online: ", "online");
-    report_bool(a, plan_warns(p, "clientsOnline"));
+    report_queues(a, p, false);
     struct bld undo = bld_of(ADMIN_BODY_MAX);
-    list_old_offsets(&undo, p);
+    list_old_offsets(&undo, p, p->steps);
     struct str list = value_text(&undo);
     if (list.len > 0) {
         report_field(a, NULL, "undo");
         report_str(a, list);
-        report_note(a, "To undo: mqadmin setOffsets -n '%s' -g '%s' -t '%s' -o '%.*s'\n", a->namesrv_text,
-                    p->steps->group, p->steps->topic, (int)list.len, list.p);
+        note_undo(a, p->steps, list);
     }
     bld_drop(&undo);
+}
+
+static void report_moved_topics(struct admin *a, const struct plan *p)
+{
+    static const struct column columns[] = {{NULL, "topic", 0}, {NULL, "offsets", 0}, {0}};
+    report_queues(a, p, true);
+    report_table(a, "undo", columns);
+    for (const struct step *s = p->steps, *next; s < p->steps + p->count; s = next) {
+        struct bld undo = bld_of(ADMIN_BODY_MAX);
+        next = list_old_offsets(&undo, p, s);
+        struct str list = value_text(&undo);
+        if (list.len > 0) {
+            report_text(a, s->topic);
+            report_str(a, list);
+            note_undo(a, s, list);
+        }
+        bld_drop(&undo);
+    }
 }
 
 /* ---- verbs that move ---- */
@@ -84,11 +109,12 @@ static void begin_move(const struct admin *a, struct admin_out *args, char group
 }
 
 /* Without -s and -o: to the end. */
-static int move(struct admin *a, struct err *err)
+static int move_and_report(struct admin *a, void (*report)(struct admin *a, const struct plan *p),
+                           struct err *err)
 {
-    int64_t time_ms = -1;
-    bool force, to_end = admin_allows(a, 's', "now") || admin_allows(a, 's', "-1");
-    int rc = to_end ? 0 : admin_moment(a, 's', 0, &time_ms, err);
+    int64_t time_ms;
+    bool force;
+    int rc = admin_reset_moment(a, 's', &time_ms, err);
     rc = rc != 0 ? rc : admin_bool(a, 'f', true, &force, err);
     if (rc != 0)
         return rc;
@@ -100,8 +126,17 @@ static int move(struct admin *a, struct err *err)
     planning_put(a, &args, "offset", 'o');
     jw_put_i64(&args.w, "time", time_ms);
     jw_put_bool(&args.w, "onlyBack", !force);
-    return planning_run(a, admin_has(a, 'o') ? preview_set_offset : preview_reset_offset, &args, report_move,
-                        err);
+    return planning_run(a, admin_has(a, 'o') ? preview_set_offset : preview_reset_offset, &args, report, err);
+}
+
+static int move(struct admin *a, struct err *err)
+{
+    return move_and_report(a, report_move, err);
+}
+
+int offsets_reset_topics(struct admin *a, struct err *err)
+{
+    return move_and_report(a, report_moved_topics, err);
 }
 
 static int reset(struct admin *a, struct err *err)
@@ -117,7 +152,7 @@ static int reset(struct admin *a, struct err *err)
 #define RESET_OPTIONS                                                      \
     {GROUP_OPTION,                                                         \
      TOPIC_OPTION,                                                         \
-     {'s', "timestamp", OPT_VALUE, "a time, or now"},                      \
+     {'s', "timestamp", OPT_VALUE, "a time; now is the end"},              \
      FORCE_OPTION,                                                         \
      CLUSTER_OPTION,                                                       \
      {'b', "broker", OPT_VALUE, "this broker only, by name or address"},   \

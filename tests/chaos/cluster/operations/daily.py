@@ -55,6 +55,10 @@ class GroupDelete(consumer_groups.DeleteConsumer):
     command = "mqadmin groupDelete spare"
 
 
+class GroupReset(consumer_groups.Rewind):
+    command = "mqadmin groupReset {consumer} --topic {topic} --to beginning"
+
+
 class UserCreate(access.CreateUser):
     command, suits_old_release = "mqadmin userCreate {user} --password {password}", False
 

@@ -82,6 +82,8 @@ START_TEST(test_a_duration_is_an_age)
         ck_assert_int_ge(moment.ms + cases[i].age_ms, before_ms);
         ck_assert_int_le(moment.ms + cases[i].age_ms, (int64_t)clock_wall_ms());
     }
+    ck_assert(moment_read("beginning", &moment, &err) == 0 && moment.ms == 0);
+    ck_assert(moment_read("end", &moment, &err) == 0 && moment.ms == INT64_MAX);
 }
 END_TEST
 
