@@ -10,6 +10,10 @@
 #include "admin/static_layout.h"
 #include "client/message/message.h"
 #include "common/base/clock.h"
+#include "common/base/mem.h"
+#include "common/protocol/added_properties.h"
+#include "common/protocol/reserved_properties.h"
+#include "common/text/spelling.h"
 
 #define PRODUCER_GROUP "mqconsole_producer"
 #define SEARCHED_MAX   100 /* A preview searches for earlier copies of so many dead letters. */
@@ -73,6 +77,91 @@ static void add_single(struct plan *p, const struct step_kind *kind, const char 
 
 /* ---- a new message ---- */
 
+/* A broker would drop a reserved property, or act on it in a way that the preview does not show. */
+static int check_property_name(struct str name, struct err *err)
+{
+    enum added_kind kind = added_kind_of(name);
+    if (!properties_is_reserved(name) && (kind == ADDED_NONE || kind == ADDED_DURABILITY))
+        return 0;
+    const char *instead = str_is(name, "TAGS")   ? ": give it as the tag"
+                          : str_is(name, "KEYS") ? ": give it as the keys"
+                          : kind == ADDED_DELAY_LEVEL || str_starts(name, "TIMER_DEL")
+                              ? ": give a delay instead"
+                              : "";
+    return err_set(err, ERR_INVALID, "the property %.*s is reserved%s", (int)name.len, name.p, instead);
+}
+
+static int add_property(lmq_message *m, const struct json *member, struct err *err)
+{
+    struct str name = member->key;
+    struct str value =
+        member->type == JSON_BOOL ? str_of(member->boolean ? "true" : "false") : json_str(member);
+    int rc = check_property_name(name, err);
+    if (rc != 0)
+        return rc;
+    if (name.len == 0 || value.len == 0)
+        return err_set(err, ERR_INVALID, "the property \"%.*s\" needs a name, and a text as its value",
+                       (int)name.len, name.p);
+    char *name_text = mem_copy(name.p, name.len), *value_text = mem_copy(value.p, value.len);
+    bool has_nul = strlen(name_text) < name.len || strlen(value_text) < value.len;
+    bool is_repeated = !has_nul && message_property(m->props, name_text).len > 0;
+    lmq_status status = has_nul ? LMQ_INVALID : lmq_message_set_property(m, name_text, value_text);
+    if (is_repeated)
+        rc = err_set(err, ERR_INVALID, "the property \"%.80s\" is given twice", name_text);
+    else if (status == LMQ_TOO_LARGE)
+        rc = err_set(err, ERR_INVALID, "with \"%.80s\", the properties have more than %u bytes", name_text,
+                     (unsigned)PROPERTIES_MAX);
+    else if (status != LMQ_OK)
+        rc = err_set(err, ERR_INVALID, "the property \"%.80s\" has the byte 0, 1 or 2", name_text);
+    free(name_text);
+    free(value_text);
+    return rc;
+}
+
+static int add_properties(const struct plan *p, lmq_message *m, struct err *err)
+{
+    const struct json *all = json_get(p->args, "properties");
+    if (all && all->type != JSON_OBJECT)
+        return err_set(err, ERR_INVALID, "properties: an object of names and texts is wanted");
+    int rc = 0;
+    for (const struct json *member = all ? all->first : NULL; member && rc == 0; member = member->next)
+        rc = add_property(m, member, err);
+    return rc;
+}
+
+/* Without the argument, *delay_ms is 0. */
+static int read_delay(const struct plan *p, int64_t *delay_ms, struct err *err)
+{
+    char text[PLAN_NAME_MAX + 1];
+    *delay_ms = 0;
+    int rc = read_text(p, "delay", text, err);
+    if (rc == 0 && *text && (!spelling_duration(str_of(text), "ms", delay_ms) || *delay_ms < 0))
+        return err_set(err, ERR_INVALID, "delay: \"%.80s\" is no duration such as 30s, 10m, 2h or 1d", text);
+    return rc;
+}
+
+/* A broker without timers, such as RocketMQ 4, would store the property and deliver the message at once. */
+static int check_delay(struct plan *p, const char *broker, int64_t delay_ms, struct err *err)
+{
+    struct remoting_out request = request_of(GET_BROKER_CONFIG);
+    struct answer answer;
+    struct json_doc *doc;
+    int rc = plan_ask(p, broker, &request, STR(""), &answer, err);
+    rc = rc != 0 ? rc : site_parse_settings(&answer, &doc, err);
+    if (rc != 0)
+        return rc;
+    int64_t max_s;
+    if (!str_is(json_get_str(json_root(doc), "timerWheelEnable"), "true"))
+        rc = err_set(err, ERR_UNSUPPORTED,
+                     "delay: %s has no timers (timerWheelEnable), and would deliver at once", broker);
+    else if (str_to_i64(json_get_str(json_root(doc), "timerMaxDelaySec"), &max_s) &&
+             (delay_ms - 1) / 1000 >= max_s)
+        rc = err_set(err, ERR_INVALID, "delay: %s allows at most %" PRId64 " s (timerMaxDelaySec)", broker,
+                     max_s);
+    json_free(doc);
+    return rc;
+}
+
 /* lmq_message_free(*out) in any case. */
 static int make_message(const struct plan *p, lmq_message **out, struct err *err)
 {
@@ -86,7 +175,14 @@ static int make_message(const struct plan *p, lmq_message **out, struct err *err
     if ((*tag && lmq_message_set_tag(*out, tag) != LMQ_OK) ||
         (*keys && lmq_message_set_keys(*out, keys) != LMQ_OK))
         return err_set(err, ERR_INVALID, "tag or keys have bytes that separate properties");
-    return 0;
+    int64_t delay_ms;
+    int rc = read_delay(p, &delay_ms, err);
+    if (rc != 0)
+        return rc;
+    /* The user's properties come last, so that it is they that are refused for lack of room. */
+    give_id(*out);
+    ENSURE(lmq_message_set_delay(*out, (uint64_t)delay_ms) == LMQ_OK);
+    return add_properties(p, *out, err);
 }
 
 static int write_new(struct plan *p, struct step *s, uint32_t count, struct err *err)
@@ -125,10 +221,15 @@ static int choose_queue(struct plan *p, const char *topic, int64_t queue_id, str
 int preview_send_message(struct plan *p, struct err *err)
 {
     lmq_message *m;
-    int64_t queue_id = 0;
+    int64_t queue_id = 0, delay_ms = 0;
     int rc = make_message(p, &m, err);
     rc = rc != 0 ? rc : read_optional_number(p, "queueId", &queue_id, err);
     rc = rc != 0 ? rc : choose_queue(p, m->topic, queue_id, err);
+    rc = rc != 0 ? rc : read_delay(p, &delay_ms, err);
+    if (rc == 0 && delay_ms > 0) {
+        rc = check_delay(p, p->steps[0].broker, delay_ms, err);
+        plan_warn(p, "delayed");
+    }
     lmq_message_free(m);
     return rc;
 }

@@ -10,7 +10,7 @@
 #define RESEND_MAX \
     10000 /* dead letters of one plan: each waits for the disks, and a request has one deadline */
 
-/* topic, body; optional: tag, keys, broker, queueId. */
+/* topic, body; optional: tag, keys, properties (an object), delay ("10m"), broker, queueId. */
 plan_preview preview_send_message;
 /* id, an offset id. The copy gets a new id, and all groups of its topic get it. */
 plan_preview preview_send_again;

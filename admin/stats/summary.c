@@ -128,6 +128,8 @@ static void add_queues(struct summary *s, const struct share *share)
     s->messages = figure_sum(s->messages, messages);
     if (messages == 0 || share->mean_bytes > 0)
         s->bytes = figure_sum(s->bytes, messages * (double)share->mean_bytes);
+    else
+        s->lacks_bytes = true;
 }
 
 struct summary summary_of_topic(const struct census_topic *t)

@@ -22,6 +22,7 @@ struct summary {
     uint32_t queues;                      /* of a topic, or of a reading */
     uint32_t readings;                    /* groups of a topic; topics of a group without its retry topic */
     double messages, bytes, newest_ms;    /* of a topic; bytes are estimated */
+    bool lacks_bytes;                     /* A broker group has messages of the topic, of unknown size. */
     /* Where to look; each may be NULL. */
     const struct reading *worst;
     const struct share *worst_share;

@@ -49,12 +49,21 @@ static struct str beginning(struct str text, size_t most)
     return (struct str){len > 0 ? text.p : "", len};
 }
 
+/* The text is always there. Bytes that are not UTF-8 come as base64 too, which a browser may read as GBK. */
+static void put_label(struct jw *w, const char *key, struct str value)
+{
+    struct str label = beginning(value, LABEL_BYTES);
+    jw_put_str(w, key, label);
+    if (!jsonstr_is_utf8(label))
+        jsonl_put_bytes(w, key, label);
+}
+
 static void put_summary(struct jw *w, const char *broker, const struct stored *m,
                         const struct plain_body *body)
 {
     jsonl_put_head(w, broker, m);
-    jw_put_str(w, "tags", beginning(message_property(m->properties, "TAGS"), LABEL_BYTES));
-    jw_put_str(w, "keys", beginning(message_property(m->properties, "KEYS"), LABEL_BYTES));
+    put_label(w, "tags", message_property(m->properties, "TAGS"));
+    put_label(w, "keys", message_property(m->properties, "KEYS"));
     jw_put_u64(w, "size", body->bytes.len);
     jw_put_u64(w, "storedSize", m->body.len);
     jw_put_bool(w, "compressed", m->sys_flag & SYS_COMPRESSED);

@@ -381,6 +381,8 @@ paths:
                 body: {type: string}
                 tag: {type: string}
                 keys: {type: string}
+                properties: {type: object, additionalProperties: {type: string}, description: no reserved names}
+                delay: {type: string, description: 'with a unit: 30s, 10m, 2h, 1d'}
                 broker: {type: string}
                 queueId: {type: integer}
       responses:
@@ -765,7 +767,8 @@ components:
         groups: {type: integer, nullable: true}
         queues: {type: integer}
         messages: {type: integer, nullable: true}  # that are kept
-        diskShare: {type: number, nullable: true}  # 0 to 1, estimated
+        bytes: {type: integer, nullable: true}  # of one replica, estimated: messages times their recent mean size
+        diskShare: {type: number, nullable: true}  # its share of the bytes in the logs, 0 to 1, estimated
         lastMessageAt: {type: integer, nullable: true}
         brokers: {type: array, items: {type: string}}
     Groups:
@@ -1379,7 +1382,9 @@ components:
         bornHost: {type: string}
         storeHost: {type: string}
         tags: {type: string}
+        tagsBase64: {type: string}
         keys: {type: string}
+        keysBase64: {type: string}
         queueId: {type: integer}
         queueOffset: {type: integer}
         reconsumeTimes: {type: integer}

@@ -13,6 +13,7 @@ static const struct list_column columns[] = {
     LIST_COLUMN("groups", readings, put_whole),
     LIST_COLUMN("queues", queues, put_whole),
     LIST_COLUMN("messages", is.messages, put_whole),
+    LIST_COLUMN("bytes", bytes, put_whole),
     LIST_COLUMN("diskShare", disk_share, put_fraction),
     LIST_COLUMN("lastMessageAt", is.newest_ms, put_whole),
     {0},
@@ -22,6 +23,15 @@ static void *next_topic(const struct mirror *m, void *item)
 {
     const struct census_topic *t = item;
     return t ? t->hh.next : m->census.topics;
+}
+
+/* A part of the sum would read as a small topic. A compacted topic has fewer messages than its offsets say. */
+static double estimated_bytes(const struct census_topic *t, const struct summary *s)
+{
+    for (const struct share *share = t->shares; share; share = share->next)
+        if (share->traits & TRAIT_COMPACTED)
+            return UNKNOWN;
+    return s->lacks_bytes ? UNKNOWN : s->bytes;
 }
 
 static struct list_row row_of(const struct mirror *m, void *item)
@@ -37,6 +47,7 @@ static struct list_row row_of(const struct mirror *m, void *item)
         s,
         .queues = s.queues,
         .readings = figure_if(s.known || s.readings > 0, s.readings),
+        .bytes = estimated_bytes(t, &s),
         .disk_share = m->fleet.log_bytes > 0 ? s.bytes / figure_max(m->fleet.log_bytes, s.bytes) : UNKNOWN};
 }
 

@@ -6,7 +6,7 @@ import {connection, get} from './parts/api.js';
 import {empty, failure, link, ready} from './parts/kit.js';
 import {mount, redraw, remember} from './parts/screen.js';
 import {session, setSession} from './parts/session.js';
-import {h} from './parts/view.js';
+import {escapeMarks, h} from './parts/view.js';
 import {t} from './parts/words.js';
 import {frame} from './shell/frame.js';
 import {listenToKeys} from './shell/keys.js';
@@ -55,7 +55,7 @@ function draw() {
         return loginPage();
     const page = PAGES.find(({pattern}) => match(pattern));
     const values = page ? match(page.pattern) : {};
-    document.title = [...Object.values(values), t(page?.title ?? 'shell.noPage'), 'LedgerMQ'].join(' · ');
+    document.title = escapeMarks([...Object.values(values), t(page?.title ?? 'shell.noPage'), 'LedgerMQ'].join(' · '));
     return frame(PLACES, page, h('.stack', {key: location.pathname}, page ? content(page, values) : nowhere()));
 }
 

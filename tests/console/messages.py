@@ -65,7 +65,7 @@ def live_a_life(shop, port):
 def prepare(root):
     first, second = post.start(root, messageDelayLevel="1s", serverChannelMaxIdleTimeSeconds=3600)
     shop = Post(first.port)
-    for topic in "Orders", "Odd":
+    for topic in "Orders", "Odd", "Texts":
         shop.make(topic)
     Post(second.port).make("Orders")
     for number in range(ORDERS):
@@ -207,6 +207,60 @@ def check_tail_and_odd_bytes(page, shop):
     page.until(lambda: page.text(".body").startswith(("010000", "00fff")), "the second part")
 
 
+def check_direction_marks(page, shop):
+    marks = "\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"
+    text = f"pay{marks}gpj.exe"
+    name = shop.mail("Texts", json.dumps({"file": text}, ensure_ascii=False).encode(), TAGS=text, KEYS=text, **{text: text})
+    for address in "/messages?q=topic:Texts", f"/messages/{name}", f"/messages/{name}?as=text", f"/topics/{console.quote(text)}":
+        page.go(address)
+        page.sees(text.encode("unicode_escape").decode())
+        assert not set(marks) & set(page.driver.page_source), address
+    page.quiet(but="40[04]")
+
+
+def check_gbk(page, shop):
+    order = '{"客户":"张三","地址":"上海市浦东新区","备注":"%s"}' % ("請勿摺疊" * 30)
+    name = shop.mail("Texts", order.encode("gbk"), TAGS="已付款".encode("gbk"), city="上海".encode("gbk"), other="北京")
+    long = shop.mail("Texts", ("x" + "付款" * 40000).encode("gbk"))  # each 64 KiB end inside a character
+    latin = shop.mail("Texts", "Müller".encode("latin-1"))
+    page.go("/messages?q=topic:Texts")
+    page.sees('{"客户":"张三"', "[data-field=preview]")
+    page.sees("已付款", "[data-field=tags]")
+    page.go(f"/messages/{name}")
+    page.sees('"客户": "张三"', ".body")
+    page.sees("city\n上海\nother\n北京")
+    picture(page, "message-gbk")
+    page.go(f"/messages/{long}")
+    for button, place, start in ("Next", "65,536 to", "款付"), ("Next", "131,072 to", "款付"), ("Previous", "65,536 to", "款付"), ("Previous", "1 to", "x付"):
+        page.click(button)
+        page.sees(f"Bytes {place}")
+        assert page.text(".body").startswith(start) and set(page.text(".body")) <= set("x付款")
+    page.go(f"/messages/{latin}")
+    page.sees("4d fc 6c", ".body")
+
+
+def check_sending(page):
+    page.go("/topics/Texts?tab=messages&tail=1")
+    page.click("Send a message")
+    page.type("[name=body]", "a reminder")
+    page.type("[name=delay]", "1s")
+    for lines, refusal in {"region": "needs the form name=value", "a=1\na=2": "“a” is given twice", "DELAY=3": "DELAY is reserved"}.items():
+        page.type("[name=properties]", lines)
+        page.click("Preview")
+        page.sees(refusal, "dialog")
+    page.quiet(but="400")
+    page.type("[name=properties]", "region = east\nurl=a=b\n")
+    picture(page, "send")
+    page.click("Preview")
+    page.sees("holds the message back", "dialog")
+    picture(page, "send-plan")
+    confirm(page, "Send 1 message")
+    page.sees("a reminder", "[data-field=preview]")
+    page.find("[data-field=msgId] a").click()
+    for text in "region\neast\nurl\na=b", "TIMER_OUT_MS":
+        page.sees(text)
+
+
 def check_viewer_with_dead_broker(page, replica):
     replica.kill()
     page.driver.delete_all_cookies()
@@ -228,6 +282,9 @@ def pages_of_messages(root):
         check_message(page, shop)
         check_dead_letters(page, shop, root)
         check_tail_and_odd_bytes(page, shop)
+        check_direction_marks(page, shop)
+        check_gbk(page, shop)
+        check_sending(page)
         check_viewer_with_dead_broker(page, second)
 
 

@@ -2,7 +2,7 @@
 
 import {path, query, setQuery, withQuery} from '../parts/address.js';
 import {sparkline} from '../parts/curve.js';
-import {count, duration, rate, time} from '../parts/format.js';
+import {bytes, count, duration, rate, time} from '../parts/format.js';
 import {icon} from '../parts/icons.js';
 import {age, badge, choice, link, moment, name, notice, tag, unknown} from '../parts/kit.js';
 import {h} from '../parts/view.js';
@@ -25,6 +25,8 @@ export const groupHref = group => path`/groups/${group}`;
 
 /** A field of a row in a format, or the dash with the row's reason. */
 export const shown = (row, field, format = count) => row[field] === null ? unknown(row.why) : format(row[field]);
+
+export const estimatedBytes = value => value ? `≈ ${bytes(value)}` : bytes(value);
 
 /** What a reader must know before he trusts the numbers of a row. */
 export const doubts = row => [

@@ -1,4 +1,4 @@
-// The body of a message as text, JSON or hex. The browser holds one part of 64 KiB, however large the body is.
+// The body of a message as text, GBK, JSON or hex. The browser holds one part of 64 KiB, however large the body is.
 
 import {path, query, setQuery} from '../parts/address.js';
 import {href} from '../parts/api.js';
@@ -9,14 +9,12 @@ import {button, card, choice, empty, notice, tag} from '../parts/kit.js';
 import {remember} from '../parts/screen.js';
 import {h, keep} from '../parts/view.js';
 import {t} from '../parts/words.js';
+import {fromBase64, readGbk} from './charset.js';
 
-const PART_BYTES = 65536;
 const LINE_BYTES = 16;
 const INDENT_MAX = 32;
 const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g;
 
-export const fromBase64 = text =>
-    Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), letter => letter.charCodeAt(0));
 export const hex = data => Array.from(data, byte => byte.toString(16).padStart(2, '0')).join(' ');
 
 function hexDump(data, from) {
@@ -51,20 +49,31 @@ function indented(text) {
 }
 
 // The views that suit this part, the best first.
-function readPart({part, partBase64, partFrom}) {
-    const data = part === undefined ? fromBase64(partBase64) : new TextEncoder().encode(part);
-    const text = part ?? new TextDecoder().decode(data);
-    const views = {json: () => indented(text), text: () => text, hex: () => hexDump(data, partFrom)};
-    const names = isJson(text) ? ['json', 'text', 'hex'] : part === undefined ? ['hex', 'text'] : ['text', 'hex'];
-    return {end: partFrom + data.length, text, views, names};
+function readPart({part, partBase64, partFrom, size}) {
+    const all = part === undefined ? fromBase64(partBase64) : new TextEncoder().encode(part);
+    const gbk = part === undefined ? readGbk(all, partFrom + all.length < size) : null;
+    const data = all.subarray(0, gbk?.length);
+    const text = part ?? gbk?.text ?? new TextDecoder().decode(data);
+    const views = {
+        json: () => indented(text),
+        text: () => text,
+        gbk: () => new TextDecoder('gb18030').decode(data),
+        hex: () => hexDump(data, partFrom),
+    };
+    const names = isJson(text) ? ['json', 'text', 'hex']
+        : part !== undefined || gbk ? ['text', 'hex'] : ['hex', 'text', 'gbk'];
+    return {end: partFrom + data.length, text, views, names, isGbk: Boolean(gbk)};
 }
 
+/** Where the parts up to the shown one begin. Parts end between characters, so a way back cannot be computed. */
+export const partStarts = () => query('at').split(',').filter(Boolean);
+
 function pager({partFrom, size}, end) {
-    const turn = (text, at) => button(text, () => setQuery({at: at > 0 ? at : null}), {kind: 'small'});
+    const turn = (text, starts) => button(text, () => setQuery({at: starts.join(',')}), {kind: 'small'});
     return (partFrom > 0 || end < size) && h('.row',
         h('small', t('body.part', {from: count(partFrom + 1), to: end, size})),
-        h('.actions', partFrom > 0 && turn(t('body.previous'), partFrom - PART_BYTES),
-            end < size && turn(t('body.next'), end)));
+        h('.actions', partFrom > 0 && turn(t('body.previous'), partStarts().slice(0, -1)),
+            end < size && turn(t('body.next'), [...partStarts().filter(at => at < end), end])));
 }
 
 export function bodyCard(message) {
@@ -74,16 +83,16 @@ export function bodyCard(message) {
     if (partFrom === undefined)
         return card({title, beside}, empty(t('body.hidden'), t('why.noBodies'), {icon: 'silence'}));
     const id = `body ${offsetMsgId} ${partFrom}`;
-    const {end, text, views, names} = remember(id, () => readPart(message));
+    const {end, text, views, names, isGbk} = remember(id, () => readPart(message));
     const view = names.find(name => name === query('as')) ?? names[0];
     const actions = [
         choice(names.map(name => [name, t(`bodyAs.${name}`)]), view, as => setQuery({as})),
-        button(null, () => copy(view === 'hex' ? views.hex() : text),
+        button(null, () => copy(view === 'json' ? text : views[view]()),
             {icon: 'copy', kind: 'quiet', title: t('body.copy')}),
         h('a.button.quiet', {href: href(path`/messages/${offsetMsgId}/body`), download: true,
             title: t('body.download')}, icon('download')),
     ];
-    return card({title, beside, actions},
+    return card({title, beside: [beside, isGbk && tag(t('bodyAs.gbk'))], actions},
         flaw && notice('warn', t(`flaw.${flaw}`)),
         remember(`${id} ${view}`, () => keep(h('pre.body', {class: `as-${view}`, tabindex: 0}, views[view]()))),
         pager(message, end));

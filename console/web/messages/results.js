@@ -12,7 +12,8 @@ import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
-import {fromBase64, hex} from './body.js';
+import {hex} from './body.js';
+import {fromBase64, labelOf, readGbk} from './charset.js';
 import {Search} from './search.js';
 import {readTerms, withRange} from './terms.js';
 
@@ -93,13 +94,18 @@ export function hitsCard({rows}) {
 export const stamp = ms => shortTime(ms) + exactTime(ms).slice(19);
 
 const addressOf = row => path`/messages/${row.offsetMsgId}`;
-const previewOf = row => row.preview ?? (row.previewBase64 && hex(fromBase64(row.previewBase64)));
+
+function previewOf({preview, previewBase64, size}) {
+    const data = previewBase64 && fromBase64(previewBase64);
+    return data ? readGbk(data, data.length < size)?.text ?? hex(data) : preview;
+}
 
 // Ids of one sender differ at their end.
 const shortId = id => id.length > 18 ? `${id.slice(0, 4)}…${id.slice(-12)}` : id;
 
 function columnsOf(showsTopic, more) {
-    const label = (field, title) => ({field, title, cell: row => name(row[field])});
+    const label = (field, title) => ({field, title, value: row => labelOf(row, field),
+        cell: row => name(labelOf(row, field))});
     return [
         {field: 'storeTimestamp', title: t('message.stored'), text: row => exactTime(row.storeTimestamp),
             cell: row => h('time', stamp(row.storeTimestamp))},

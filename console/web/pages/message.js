@@ -1,6 +1,7 @@
 // One message: what has happened to it, what each group has made of it, and what is in it.
 
-import {bodyCard} from '../messages/body.js';
+import {bodyCard, partStarts} from '../messages/body.js';
+import {labelOf, propertiesOf} from '../messages/charset.js';
 import {eventName, fateBadge, fateReason, lasting, lifeDrawing, resultName, worstFirst} from '../messages/life.js';
 import {resendButton, stamp} from '../messages/results.js';
 import {path, query, withQuery} from '../parts/address.js';
@@ -19,17 +20,23 @@ const LIVE_MAX_BYTES = 65536;   // each look at a life has the brokers read all 
 export default function messagePage({id}) {
     // Retries share the sender's id. The topic says which copy is meant, and a tab's link would drop it.
     const topic = remember(`topic of ${id}`, () => query('topic'));
-    const answer = steady('message', once(withQuery(path`/messages/${id}`, {topic, partFrom: query('at')})));
+    const answer = steady('message', once(withQuery(path`/messages/${id}`, {topic, partFrom: partStarts().at(-1)})));
     const message = answer.data;
     return [
         heading({
             title: message?.msgId ?? id, parent: ['/messages', t('nav.messages')],
-            subtitle: message && name([message.storedIn, message.tags, message.keys].filter(Boolean).join(' · ')),
+            subtitle: message && subtitleOf(message),
             actions: message && resendButton([message]),
         }),
         ready(answer, details),
         answer.error && h('p', link(withQuery('/messages', {q: id}), t('palette.findMessage', {q: id}))),
     ];
+}
+
+// Each text is isolated, so that a tag in Arabic or Hebrew does not change places with a key.
+function subtitleOf(message) {
+    const texts = [message.storedIn, labelOf(message, 'tags'), labelOf(message, 'keys')].filter(Boolean);
+    return h('span.name', {title: texts.join(' · ')}, texts.map((text, index) => [index > 0 && ' · ', h('bdi', text)]));
 }
 
 function details(message) {
@@ -59,7 +66,7 @@ function remarks({events, groups, unknown, unknownCodes}) {
 
 function aboutCards(message) {
     const topicLink = topic => link(path`/topics/${topic}?tab=messages`, topic);
-    const properties = Object.entries(message.properties).sort();
+    const properties = propertiesOf(message).sort();
     return h('.stack',
         card({title: t('message.about')}, facts([
             [t('column.topic'), topicLink(message.storedIn)],

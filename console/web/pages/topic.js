@@ -30,6 +30,8 @@ export default function topicPage({name: topic}) {
             figures([
                 ...cells.flowFigures(row),
                 [t('column.messages'), cells.shown(row, 'messages')],
+                [h('span.hinted', {title: t('hint.bytes')}, t('column.bytes')),
+                    cells.shown(row, 'bytes', cells.estimatedBytes)],
                 [t('column.queues'), count(row.queues)],
                 [t('column.retention'), cells.retention(row)],
             ]),

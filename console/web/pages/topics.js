@@ -3,7 +3,7 @@
 import {actionButton, createTopic, definitionActions, deleteTopics} from '../backlog/actions.js';
 import * as cells from '../backlog/cells.js';
 import {query, setQuery} from '../parts/address.js';
-import {count, percent} from '../parts/format.js';
+import {count} from '../parts/format.js';
 import {empty, filter, heading, menu, name} from '../parts/kit.js';
 import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
@@ -56,7 +56,7 @@ function columns() {
         ...cells.flowColumns(t('hint.topicLag')),
         numberColumn('groups'),
         numberColumn('queues', count, {minor: true}),
-        numberColumn('diskShare', percent, {hint: t('hint.diskShare'), minor: true}),
+        numberColumn('bytes', cells.estimatedBytes, {hint: t('hint.bytes'), minor: true}),
         cells.momentColumn('lastMessageAt'),
     ];
 }

@@ -5,7 +5,7 @@
 // Both also get those first arguments as their last parameter. `labels` renames them.
 
 import {path} from './address.js';
-import {get} from './api.js';
+import {Problem, get} from './api.js';
 import {download} from './dialog.js';
 import {HOUR, parseTime, time} from './format.js';
 import {button, facts, field, ready} from './kit.js';
@@ -137,6 +137,18 @@ function ruleFields({subject, rule = {}}, given) {
     ];
 }
 
+// One name=value on each line. Returns null for none.
+function propertiesOf(text) {
+    const properties = new Map();
+    for (const line of text.split(/\r?\n/).filter(each => each.trim())) {
+        const at = line.indexOf('='), name = line.slice(0, at).trim();
+        if (at < 0 || properties.has(name))
+            throw new Problem(400, {detail: t(at < 0 ? 'send.noValue' : 'send.twice', {line, name})});
+        properties.set(name, line.slice(at + 1).trim());
+    }
+    return properties.size > 0 ? Object.fromEntries(properties) : null;
+}
+
 export const FORMS = {
     createUser: {
         fields: (args, given) => [!given.user && input('user', args.user), userFields('password', args, given)],
@@ -221,10 +233,14 @@ export const FORMS = {
     },
     sendMessage: {          // topic
         fields: args => [
-            labelled('body', h('textarea.mono', {name: 'body', rows: 8, required: true, value: args.body})),
+            labelled('body', h('textarea.mono', {name: 'body', rows: 6, required: true, value: args.body})),
             pair(input('tag', args.tag, optional), input('keys', args.keys, optional)),
+            labelled('properties', h('textarea.mono', {name: 'properties', rows: 3, spellcheck: 'false',
+                value: Object.entries(args.properties ?? {}).map(entry => entry.join('=')).join('\n')})),
+            input('delay', args.delay, optional),
             pair(input('broker', args.broker, optional), number('queueId', args.queueId ?? 0)),
         ],
+        read: values => ({...values, properties: propertiesOf(values.properties)}),
     },
     deliverMessage: {       // id group
         fields: args => ready(once(path`/groups/${args.group}/clients`), ({rows}) => rows.length > 0

@@ -93,9 +93,9 @@ function formStage(state, close) {
     const known = GIVEN.filter(name => (given[name] ?? '') !== '')
         .map(name => [t(form.labels?.[name] ?? `arg.${name}`), given[name]]);
     return {
-        body: [explanation(state), known.length > 0 && facts(known), form.fields({...args, openedAt}, given),
-            error && failure(error)],
+        body: [explanation(state), known.length > 0 && facts(known), form.fields({...args, openedAt}, given)],
         actions: [
+            error && failure(error),    // The end of a long form may be scrolled out of sight.
             button(t('plan.cancel'), close),
             button(t('plan.preview'), null, {kind: 'primary', submit: true, refused: whileBusy(state)}),
         ],

@@ -1,7 +1,7 @@
 // What a plan will do or has done: its sums, its warnings, and a row for each step.
 
 import {count} from './format.js';
-import {badge, figures, name, notice} from './kit.js';
+import {badge, facts, figures, name, notice} from './kit.js';
 import {table} from './table.js';
 import {h} from './view.js';
 import {hasWord, t} from './words.js';
@@ -10,10 +10,10 @@ const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'ba
     following: 'warn'};
 // Warnings without a danger in them, and those that still matter next to a result.
 const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue', 'groupFollows',
-    'batchQueue'];
+    'batchQueue', 'delayed'];
 const AFTERWARDS = ['notConsumed', 'moreLetters', 'groupDown', 'notRecorded', 'differsNow', 'notReadBack',
     'nameserverNotTold', 'keepsOrder', 'retires', 'readTarget', 'subjectMissing', 'pausesSends', 'orderNotTold',
-    'staysDeleted', 'readQueuesStay', 'offsetsStay', 'groupFollows'];
+    'staysDeleted', 'readQueuesStay', 'offsetsStay', 'groupFollows', 'delayed'];
 const DELETIONS_SHOWN = 20;
 const OWN_TITLES = {
     letters: {before: 'dead.fromOffset', after: 'dead.toOffset'},
@@ -140,10 +140,13 @@ export function planBody(plan) {
         ...shared.map(field => [labelOf(field, steps[0]), name(steps[0][field])]),
         ...['skipped', 'repeated', 'messages'].filter(field => plan[field] > 0)
             .map(field => [t(`step.${field}`), count(plan[field])]),
+        ...plan.args?.delay ? [[t('arg.delay'), name(plan.args.delay)]] : [],
     ];
     return h('.stack.plan', {'data-result': result},
         isApplied && outcome(plan),
         sums.length > 0 && figures(sums),
+        plan.args?.properties
+            && facts(Object.entries(plan.args.properties).map(entry => entry.map(text => h('code', String(text))))),
         plan.warnings.filter(code => !isApplied || AFTERWARDS.includes(code))
             .map(code => notice(REMARKS.includes(code) ? 'info' : 'warn', t(`warning.${code}`))),
         deletionNotes(steps),

@@ -2,6 +2,7 @@
 
 import {get} from './api.js';
 import {copy, toast} from './dialog.js';
+import {escapeMarks} from './view.js';
 import {t} from './words.js';
 
 const PAGE_ROWS = 1000;
@@ -16,14 +17,15 @@ export function command(texts, ...values) {
 // A terminal acts on a pasted Ctrl-C before the shell sees any quote, and what follows would be a new command.
 function shellWord(value) {
     const spelled = control => `'$'${encodeURIComponent(control).replaceAll('%', '\\x')}''`;
-    return /^[\w%.:@-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''").replace(/\p{Cc}/gu, spelled)}'`;
+    return /^[\w%.:@-]+$/.test(value) ? value
+        : `'${value.replaceAll("'", "'\\''").replace(/[\p{Cc}\p{Bidi_Control}]/gu, spelled)}'`;
 }
 
 export function copyItems(view, list) {
     const copyAs = format => () => allRows(view, list)
         .then(rows => copy(format(cellsOf(view.columns, rows))), error => toast(error.message, 'bad'));
     return [
-        {text: t('copy.text'), run: copyAs(aligned)},
+        {text: t('copy.text'), run: copyAs(lines => aligned(lines.map(line => line.map(escapeMarks))))},
         {text: t('copy.csv'), run: copyAs(csv)},
         {text: t('copy.command'), run: () => copy(view.command), refused: !view.command && t('copy.noCommand')},
     ];

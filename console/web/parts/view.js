@@ -1,10 +1,17 @@
 // Makes elements, and changes those on the screen to look like newly made ones. Text only ever becomes text nodes:
-// a topic named <script> is harmless.
+// a topic named <script> is harmless. Direction marks in it are spelled out, or they would reorder what is shown.
 
 const SVG = 'http://www.w3.org/2000/svg';
 const given = new WeakMap();    // element -> the attributes that it was made with
 const kept = new WeakSet();     // elements that look after their own content
 const standsFor = new WeakMap();
+
+const TEXT_ATTRIBUTES = ['title', 'aria-label', 'placeholder'];
+const DIRECTION_MARKS = /[\p{Bidi_Control}\u2028\u2029]/gu;
+
+/** Writes direction marks and Unicode's line separators as \u202e, like mqadmin. Escaped JSON is the same JSON. */
+export const escapeMarks = text =>
+    String(text).replace(DIRECTION_MARKS, mark => `\\u${mark.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 const isNothing = value => value === null || value === undefined || value === false;
 
@@ -31,7 +38,7 @@ function make(create, selector, rest) {
 function nodesOf(children) {
     return children.flat(Infinity).filter(child => !isNothing(child)).map(child => {
         if (!(child instanceof Node))
-            return document.createTextNode(child);
+            return document.createTextNode(escapeMarks(child));
         return kept.has(child) && child.isConnected ? standIn(child) : child;
     });
 }
@@ -68,6 +75,8 @@ function setAttribute(element, name, value) {
         element[name] = value ?? '';
     else if (isNothing(value))
         element.removeAttribute(name);
+    else if (TEXT_ATTRIBUTES.includes(name))
+        element.setAttribute(name, escapeMarks(value));
     else
         element.setAttribute(name, value === true && !name.startsWith('aria-') ? '' : value);
 }

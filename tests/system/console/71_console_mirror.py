@@ -306,6 +306,24 @@ def two_groups(root):
         assert got == [(start, places[start:start + size])] * min(limit, 4 - after), (after, limit, at, got)
 
 
+def size_of_a_quiet_topic(root):
+    """A new process has seen no traffic, as for a topic that has been quiet for a day."""
+    mqadmin.new_group(root)
+    replica = brokers.Replica(root, 0, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, brokerName="broker-s", dLegerSelfId="n0").start()
+    mqadmin.await_registered(1, leaders=1)
+    client = replica.client()
+    for topic, count, size in ("Few", 3, 100000), ("Many", 200, 5000):
+        for _ in range(count):
+            client.put(topic, bytes(size), 1)
+    admin("updateTopic", "-c", "DefaultCluster", "-t", "Empty")
+    replica.stop()
+    replica.start()
+    api = Console(root).start().login()
+    until(lambda: column(api, "/topics", "name", "messages", sort="name") == [("Empty", 0), ("Few", 3), ("Many", 200)], "all topics")
+    many, few, empty = column(api, "/topics", "bytes", sort="-bytes")
+    assert 1000000 < many < 1100000 and 300000 < few < 303000 and empty == 0, (many, few, empty)
+
+
 def expired(root):
     """The log has forgotten the first three messages of two queues. The group's only offset points at one of them."""
     client, = start_alone(root, ["broker-s"], logMaxBytes="2m", cleanResourceInterval=100, checkpointMs=50, queueStuckMs=200)
@@ -341,4 +359,4 @@ def lies(root):
 
 
 if __name__ == "__main__":
-    sys.exit(brokers.run([(test.__name__, test) for test in (mirror, cures, two_groups, expired, lies)]))
+    sys.exit(brokers.run([(test.__name__, test) for test in (mirror, cures, two_groups, size_of_a_quiet_topic, expired, lies)]))

@@ -20,7 +20,7 @@ from post import HOSTILE, SCRIPT, Post, routed  # noqa: E402
 
 BODY_MAX, COMPRESSED = 4 << 20, 1
 SECRET = "card 4111"
-TOPICS = {"Orders": 3, "Odd": 1, "Large": 1, "Copy": 1, "Pay": 1, "Sent": 1}
+TOPICS = {"Orders": 3, "Odd": 1, "Large": 1, "Copy": 1, "Pay": 1, "Sent": 1, "Later": 1}
 
 
 def pages(api, **query):
@@ -209,6 +209,24 @@ def check_sending(api, replica):
     assert done.result()["result"] == "unknown"
 
 
+def check_properties_and_delay(api):
+    properties = {"region": "华东", "url": "a=b&c", "__SHARDINGKEY": "7"}
+    api.post("/messages", {"topic": "Later", "body": "soon", "properties": properties, "delay": "1s"})
+    api.post("/messages", {"topic": "Later", "body": "tomorrow", "delay": "1d"})
+    api.post("/messages", {"topic": "Later", "body": "now", "delay": "0s"})
+    found = until(lambda: len(by_body := {row["body"]: row for row in rows(api, topic="Later", whole="true")}) > 1 and by_body, "it is due")
+    assert found.keys() == {"soon", "now"} and properties.items() <= found["soon"]["properties"].items()
+    assert found["soon"]["storeTimestamp"] - found["soon"]["bornTimestamp"] >= 1000
+    for name in "TAGS", "DELAY", "TIMER_OUT_MS", "UNIQ_KEY", "TRAN_MSG", "REAL_TOPIC", "WAIT", "LMQ_DEDUP_SCOPE":
+        assert f"{name} is reserved" in plan(api, "sendMessage", 400, topic="Later", body="x", properties={name: "1"})["detail"]
+    for text in "", None, {}, "a\x02DELAY\x011", "a\0b", "x" * 32767:
+        assert '"mine"' in plan(api, "sendMessage", 400, topic="Later", body="x", properties={"mine": text})["detail"]
+    plan(api, "sendMessage", 400, topic="Later", body="x", properties="a=b")
+    for delay in 5, "soon", "-1s", "6M", "3456001s":
+        assert "delay: " in plan(api, "sendMessage", 400, topic="Later", body="x", delay=delay)["detail"]
+    assert plan(api, "sendMessage", topic="Later", body="x", delay="40d")["warnings"] == ["delayed"]
+
+
 def check_viewers(server, root):
     viewer = server.login("viewer")
     name = ids(rows(viewer, topic="Sent"))[0]
@@ -265,6 +283,7 @@ def messages_and_dead_letters(root):
     check_dead_letters(api, a)
     check_resend_at_once(api, a)
     check_sending(api, replicas[0])
+    check_properties_and_delay(api)
     check_viewers(server, root)
     check_dead_broker(api, replicas[1], root)
     server.stop()

@@ -24,6 +24,7 @@
 #define PAGE_BYTES     (1 << 20) /* unless the request wants fewer */
 #define TOPICS_AT_ONCE 128u      /* unchanged ones are passed over in one piece */
 #define WISHES_MAX     1024u     /* subscriptions of one group that are looked at */
+#define SIZE_SAMPLE    64u       /* messages that are enough for a topic's mean size */
 
 /* ---- 315 ---- */
 
@@ -315,6 +316,43 @@ static uint32_t traits_of(const struct topic *t)
     return traits;
 }
 
+/* Adds the messages from this offset on, if their rows are in memory. */
+static bool sample_rows(struct state *s, struct str topic, uint32_t queue_id, uint64_t from,
+                        struct amount *sample)
+{
+    struct index_row rows[SIZE_SAMPLE];
+    uint32_t count;
+    if (state_is_archived(s, topic, queue_id, from) ||
+        state_rows(s, topic, queue_id, from, SIZE_SAMPLE, rows, &count) != 0)
+        return false;
+    for (uint32_t i = 0; i < count; i++) {
+        sample->messages += rows[i].size > 0;
+        sample->bytes += rows[i].size;
+    }
+    return true;
+}
+
+/* The last day's traffic says too little of a quiet topic, or after a start. Then its newest messages count too, or
+ * else what the archive has of it. Returns 0 if nothing is known. */
+static uint64_t mean_message_bytes(const struct front *f, const struct topic *t, struct amount sample)
+{
+    struct str topic = str_of(t->name);
+    uint64_t kept = 0, min, max;
+    uint32_t id = 0;
+    for (; id < LAG_QUEUES_AT_ONCE && sample.messages < SIZE_SAMPLE &&
+           state_queue_bounds(f->state, topic, id, &min, &max) == 0;
+         id++) {
+        kept += max - min;
+        uint64_t from = max - min > SIZE_SAMPLE ? max - SIZE_SAMPLE : min;
+        if (min < max && !sample_rows(f->state, topic, id, from, &sample))
+            sample_rows(f->state, topic, id, max - 1, &sample);
+    }
+    if (sample.messages > 0)
+        return sample.bytes / sample.messages;
+    const struct archived_topic *archived = state_archived_topic(t);
+    return archived && kept > 0 && id >= t->queue_count ? archived->bytes / kept : 0;
+}
+
 static void write_topic(struct page *p, const struct topic *t)
 {
     const struct report_handlers *handlers = p->answer.user;
@@ -327,7 +365,7 @@ static void write_topic(struct page *p, const struct topic *t)
     c.topic.type = topic_type_of(c.name, front_is_system_topic(f, c.name), t->order, str_of(t->attributes));
     c.topic.traits = traits_of(t);
     c.topic.kept_minutes = (uint64_t)reserve_kept_minutes(t->reserve_minutes, t->is_compacted);
-    c.topic.mean_bytes = day.messages ? day.bytes / day.messages : 0;
+    c.topic.mean_bytes = mean_message_bytes(f, t, day);
     change_write(p->answer.w.out, &c);
     p->queue_id = 0;
     p->answer.next = write_queues;

@@ -1,5 +1,5 @@
-/* properties.c - lists the property names that RocketMQ 5.5 reserves (MessageConst.java). */
-#include "broker/protocols/grpc/core/properties.h"
+/* reserved_properties.c - lists the property names that RocketMQ 5.5 reserves (MessageConst.java). */
+#include "common/protocol/reserved_properties.h"
 
 #define NAME(text) {text, sizeof(text) - 1}
 
