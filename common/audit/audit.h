@@ -1,6 +1,6 @@
 /*
  * audit.h - the audit trail of a broker or a nameserver: who did what, from where, allowed or not.
- * docs/security/audit.md has the format of its lines.
+ * docs/reference/audit.md has the format of its lines.
  *
  * Whoever judges a request calls audit_request, once and whatever the verdict is. The trail decides whether that is
  * worth a line (audit_codes.h). Nothing here waits for the disk or refuses a request: a line that finds no room is

@@ -31,7 +31,7 @@ import brokers  # noqa: E402
 from hang_guard import guard  # noqa: E402
 from selection import long_case  # noqa: E402
 
-PATTERNS = ["docs/clients/c/*.md", "client/examples/*/README.md"]
+PATTERNS = ["docs/clients/c/*.md", "docs/reference/c-settings.md", "client/examples/*/README.md"]
 PAGES = [page for pattern in PATTERNS for page in sorted(glob.glob(pattern, root_dir=brokers.TOP))]
 NAMESRV_PORT, PORT = 19470, 19475
 NAMESRV = os.environ.get("PAGES_NAMESRV", f"127.0.0.1:{NAMESRV_PORT}")

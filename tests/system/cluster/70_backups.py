@@ -41,7 +41,7 @@ class Scene(Cluster):
         create(1, "b")
 
     def follow(self, commands, group=""):
-        names = {"/etc/ledgermq": self.root, "/srv": self.root, "broker-a": group,
+        names = {"/etc/ledgermq": self.root, "/srv": self.root, "RaftNode00": group,
                  "/var/lib/ledgermq/namesrv/kvConfig.json": f"{self.root}/kv.json", "-o ledgermq ": ""}
         script = re.sub("|".join(map(re.escape, names)), lambda found: names[found[0]], commands)
         env = os.environ | {"NAMESRV_ADDR": NAMESRV, "PATH": os.environ["BIN"] + ":" + os.environ["PATH"]}
@@ -49,7 +49,7 @@ class Scene(Cluster):
         assert done.returncode == 0, done
 
     def back_up(self, name):
-        self.follow("mkdir -p /srv/monday; mqadmin backup -g broker-a -o /srv/monday/broker-a", name)
+        self.follow("mkdir -p /srv/monday; mqadmin backup -g RaftNode00 -o /srv/monday/RaftNode00", name)
 
     def restore(self, name):
         replica = self.groups[name].replicas[0]

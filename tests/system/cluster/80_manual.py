@@ -17,7 +17,7 @@ from selection import long_case
 
 
 class Operator:
-    """Groups a and b run, and c has not started. The page calls them broker-a and so on."""
+    """Groups a and b run, and c has not started. The page calls them RaftNode00 and so on."""
 
     def __init__(self, root):
         self.cluster = closed_cluster(root, "abc", running="ab", brokerClusterName="RaftCluster")
@@ -25,7 +25,7 @@ class Operator:
         self.env = os.environ | {"NAMESRV_ADDR": NAMESRV, "PATH": f"{os.environ['BIN']}:{os.environ['PATH']}",
                                  "LEDGERMQ_ACCESS_KEY_FILE": write_key(f"{root}/admin.key", ADMIN)}
         self.env |= {name: f"127.0.0.1:{replica.port}" for name, replica in self.replicas.items()}
-        self.names = {"broker-": "", "192.0.2.30:30911": self.env["c"], "/srv": root, "/etc/ledgermq": root,
+        self.names = {"RaftNode00": "a", "RaftNode01": "b", "192.0.2.30:30911": self.env["c"], "/srv": root, "/etc/ledgermq": root,
                       "/var/lib/ledgermq/namesrv/kvConfig.json": f"{root}/new/kv.json", "-o ledgermq ": ""}
         until(lambda: code_of(share, self.cluster.at("a"), "User:admin", "*") == 0, "the groups have met")
 
@@ -90,7 +90,7 @@ def the_page_works_as_written(root):
     for name in "cab":
         settings = operator.replicas[name].settings
         Path(root, f"{name}.conf").write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
-        operator.follow(restore.replace("broker-a", name), restored)
+        operator.follow(restore.replace("RaftNode00", name), restored)
         operator.start(name)
     findings = operator.follow("mqadmin doctor || true")
     assert findings.count("historyChanged") == 3 and "memberAbsent" not in findings, findings

@@ -261,7 +261,7 @@ def security_and_quotas(root):
         operator.type("ln -s run/g0-n0/audit n0")
         operator.await_output("cat n0/changes.jsonl", 'DELETE_TOPIC_IN_BROKER.*"answer"')
         operator.await_output("cat n0/refusals.jsonl", "invoicer")
-        operator.follow(*steps_of(page("security/audit.md")))
+        operator.follow(*steps_of(page("reference/audit.md")))
 
         follow_console_page(operator)
         operator.type(f"{TOP}/deploy/tls.sh tls --renew")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The audit trail of real brokers and a nameserver (docs/security/audit.md), and the files of ACL 1.0 (docs/security/acl.md)."""
+"""The audit trail of real brokers and a nameserver (docs/reference/audit.md), and the files of ACL 1.0 (docs/security/acl.md)."""
 
 import json
 import os
