@@ -22,7 +22,8 @@ REFERENCE_HEAD = """# Compatibility reference
 
 <!-- Generated from tests/conformance by tests/conformance/pages.py. -->
 
-[Compatibility](../compatibility.md) has the overview. [The conformance suite](../../tests/conformance/README.md) checks this page.
+[Compatibility](../compatibility.md) has the overview.
+[The conformance suite](../../tests/conformance/README.md) checks this page.
 
 ## Deliberate differences
 

@@ -25,8 +25,9 @@ class Operator:
         self.env = os.environ | {"NAMESRV_ADDR": NAMESRV, "PATH": f"{os.environ['BIN']}:{os.environ['PATH']}",
                                  "LEDGERMQ_ACCESS_KEY_FILE": write_key(f"{root}/admin.key", ADMIN)}
         self.env |= {name: f"127.0.0.1:{replica.port}" for name, replica in self.replicas.items()}
-        self.names = {"RaftNode00": "a", "RaftNode01": "b", "192.0.2.30:30911": self.env["c"], "/srv": root, "/etc/ledgermq": root,
-                      "/var/lib/ledgermq/namesrv/kvConfig.json": f"{root}/new/kv.json", "-o ledgermq ": ""}
+        self.names = {"RaftNode00": "a", "RaftNode01": "b", "192.0.2.30:30911": self.env["c"], "/srv": root,
+                      "/etc/ledgermq": root, "/var/lib/ledgermq/namesrv/kvConfig.json": f"{root}/new/kv.json",
+                      "-o ledgermq ": ""}
         until(lambda: code_of(share, self.cluster.at("a"), "User:admin", "*") == 0, "the groups have met")
 
     def localize(self, text):
