@@ -120,12 +120,15 @@ static int merge_message(void *arg, const struct scan_queue *q, const struct sto
     (void)err;
     if (!has_room_for(b, q->newest_ms))
         return SCAN_ENOUGH;
-    add_row(b, (struct browse_row){q->newest_ms, m->queue_offset, (uint32_t)(q - merge->scan.queues), NULL},
+    add_row(b,
+            (struct browse_row){q->newest_ms, m->queue_offset, (uint32_t)(q - merge->scan.queues), NULL,
+                                q->tally},
             q->broker->name, m);
     while (b->count > b->limit || b->bytes - b->rows[b->count - 1].json->len >= BROWSE_ROWS_MAX_BYTES) {
         const struct browse_row *last = &b->rows[b->count - 1];
         merge->scan.queues[last->queue].to = last->offset + 1;
         merge->scan.queues[last->queue].newest_ms = last->time_ms;
+        merge->scan.queues[last->queue].tally = last->tally;
         drop_last_row(b);
     }
     return 0;
@@ -169,6 +172,8 @@ static void merge_queues(struct merge *merge)
             break;
     }
     b->scanned = s->scanned;
+    for (uint32_t i = 0; i < s->count; i++)
+        scan_tally_add(&b->tally, &s->queues[i].tally);
     b->left = unread(s);
     b->covered = before - b->left;
     b->next = b->left > 0 ? write_cursor(s, false) : NULL;
@@ -214,7 +219,9 @@ static void take_hits(struct browse *b, struct search *s, struct place *at)
             continue;
         at->before = m->physical_offset;
         b->scanned++;
-        if (scan_matches(&b->filter, m))
+        enum content_verdict verdict = scan_verdict(&b->filter, m);
+        b->tally.of[verdict]++;
+        if (verdict == CONTENT_MATCH)
             add_row(b, (struct browse_row){.time_ms = m->store_ms}, at->broker, m);
     }
     at->before = s->group.before;

@@ -7,6 +7,7 @@
 #include "client/message/message.h"
 #include "client/route/search.h"
 #include "common/base/mem.h"
+#include "common/protocol/browse.h"
 #include "common/protocol/queue_key.h"
 
 #define FIRST_STEP         8u
@@ -15,15 +16,41 @@
 
 struct scan_filter scan_everything(const char *topic)
 {
-    return (struct scan_filter){.topic = topic, .queue_id = -1, .end_ms = INT64_MAX};
+    return (struct scan_filter){.topic = topic, .queue_id = -1, .end_ms = INT64_MAX, .max_offset = INT64_MAX};
+}
+
+static bool matches_header(const struct scan_filter *f, const struct stored *m)
+{
+    return m->store_ms >= f->begin_ms && m->store_ms <= f->end_ms && m->queue_offset <= f->max_offset &&
+           (f->queue_id < 0 || f->queue_id == m->queue_id) &&
+           (!f->tags || tags_match(f->tags, message_property(m->properties, "TAGS"))) &&
+           (!f->key || search_has_key(m, f->key, false));
+}
+
+enum content_verdict scan_verdict(const struct scan_filter *f, const struct stored *m)
+{
+    if (!matches_header(f, m))
+        return CONTENT_NO_MATCH;
+    return f->content ? content_match(f->content, m) : CONTENT_MATCH;
 }
 
 bool scan_matches(const struct scan_filter *f, const struct stored *m)
 {
-    return m->store_ms >= f->begin_ms && m->store_ms <= f->end_ms &&
-           (f->queue_id < 0 || f->queue_id == m->queue_id) &&
-           (!f->tags || tags_match(f->tags, message_property(m->properties, "TAGS"))) &&
-           (!f->key || search_has_key(m, f->key, false));
+    return scan_verdict(f, m) == CONTENT_MATCH;
+}
+
+void scan_tally_add(struct scan_tally *sum, const struct scan_tally *part)
+{
+    for (int i = 0; i < CONTENT_VERDICTS; i++)
+        sum->of[i] += part->of[i];
+}
+
+int64_t scan_tally_sum(const struct scan_tally *tally)
+{
+    int64_t sum = 0;
+    for (int i = 0; i < CONTENT_VERDICTS; i++)
+        sum += tally->of[i];
+    return sum;
 }
 
 /* ---- what there is to read ---- */
@@ -81,7 +108,11 @@ static int add_queue(struct scan *s, const struct route_broker *b, const struct 
     q.to = q.max = within(json_get_i64(row, "maxOffset", 0), q.min, OFFSET_MAX);
     s->queues = mem_grow(s->queues, s->count, &s->cap, sizeof *s->queues);
     s->queues[s->count] = q;
-    return narrow_by_time(s, &s->queues[s->count++], err);
+    struct scan_queue *added = &s->queues[s->count++];
+    int rc = narrow_by_time(s, added, err);
+    if (s->filter.max_offset < added->to)
+        added->to = within(s->filter.max_offset + 1, added->from, added->to);
+    return rc;
 }
 
 static int by_id(const void *left, const void *right)
@@ -153,6 +184,7 @@ static int pull(struct scan *s, const struct scan_queue *q, int64_t offset, uint
                                               .offset = offset,
                                               .max = (uint32_t)within(q->to - offset, 1, most)});
     request_physical(&request);
+    remoting_put_bool(&request, FIELD_BROWSE, true);
     int rc = site_reach_group(s->site, q->broker, &request, STR(""), &p->answer, NULL, err);
     if (rc != 0)
         return rc;
@@ -200,7 +232,9 @@ int scan_backward(struct scan *s, struct scan_queue *q, scan_visit *visit, void 
         s->scanned++;
         q->to = m->queue_offset + 1;
         q->newest_ms = within(m->store_ms, 0, q->newest_ms);
-        rc = scan_matches(&s->filter, m) ? visit(arg, q, m, err) : 0;
+        enum content_verdict verdict = scan_verdict(&s->filter, m);
+        rc = verdict == CONTENT_MATCH ? visit(arg, q, m, err) : 0;
+        q->tally.of[verdict] += rc == 0;
     }
     if (rc == 0 && whole) {
         q->to = begin;

@@ -1,10 +1,12 @@
 /*
  * scan.h - reads the queues of a topic, from either end, one answer of a broker at a time. So it holds no more than
- * that answer, and the caller decides when it is enough. It pulls as TOOLS_GROUP and moves nobody's offset.
+ * that answer, and the caller decides when it is enough. Its pulls only browse (common/protocol/browse.h), so it moves
+ * nobody's offset, and whoever may consume the topic may scan it.
  */
 #ifndef CLIENT_ADMIN_SCAN_H
 #define CLIENT_ADMIN_SCAN_H
 
+#include "admin/messages/content.h"
 #include "admin/missing.h"
 #include "client/message/wire.h"
 
@@ -19,10 +21,21 @@ struct scan_filter {
     const char *tags;         /* "a || b" */
     const char *key;          /* one of its keys, or the id that its sender made */
     int64_t begin_ms, end_ms; /* store times, both included */
+    int64_t max_offset;       /* It applies to each queue, and is included. */
+    struct content *content;  /* It is lent. */
 };
 struct scan_filter scan_everything(const char *topic);
 /* Looks at all but topic and broker. */
 bool scan_matches(const struct scan_filter *f, const struct stored *m);
+
+/* How many messages had each verdict. Those that the rest of the filter excludes count as CONTENT_NO_MATCH. */
+struct scan_tally {
+    int64_t of[CONTENT_VERDICTS];
+};
+/* The same as scan_matches, but it tells why a message does not match. */
+enum content_verdict scan_verdict(const struct scan_filter *f, const struct stored *m);
+void scan_tally_add(struct scan_tally *sum, const struct scan_tally *part);
+int64_t scan_tally_sum(const struct scan_tally *tally);
 
 struct scan_queue {
     const struct route_broker *broker;
@@ -31,6 +44,8 @@ struct scan_queue {
     int64_t from, to;  /* still to be read, `to` excluded. The caller may narrow it */
     int64_t newest_ms; /* what is still to be read is taken to be no newer */
     uint32_t step;     /* messages that scan_backward asks for next */
+    struct scan_tally
+        tally; /* It counts what scan_backward has read, but for the message that is being visited. */
 };
 
 struct scan {

@@ -31,8 +31,9 @@ add_programs() {
     loader=$(LC_ALL=C readelf --program-headers "$1" | sed -n 's/.*interpreter: \(.*\)\]/\1/p')
     mkdir -p "$root${loader%/*}"
     ln -sr "$lib/${loader##*/}" "$root$loader"
-    # glibc loads these to read users' files in UTF-16 and UTF-32.
-    install -D -m 644 -t "$root/usr/lib/$triplet/gconv" "$debian/usr/lib/$triplet/gconv"/{gconv-modules,UTF-16.so,UTF-32.so}
+    # glibc loads these to read users' files in UTF-16 and UTF-32, and to search messages in GBK.
+    install -D -m 644 -t "$root/usr/lib/$triplet/gconv" "$debian/usr/lib/$triplet/gconv"/{gconv-modules,UTF-16.so,UTF-32.so,GB18030.so}
+    echo 'module GB18030// INTERNAL GB18030 1' >>"$root/usr/lib/$triplet/gconv/gconv-modules"
 }
 
 add_shell() {

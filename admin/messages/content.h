@@ -1,0 +1,57 @@
+/*
+ * content.h - a condition on what a message contains: a text, a field of a JSON body, or the SQL of filters.
+ *
+ * Matching takes time that is linear in the size of the message. A compressed body is decompressed as jsonl.h does it.
+ * Bytes that are not UTF-8 are read as GBK (GB18030), where the machine's iconv has that. No I/O. A condition has
+ * buffers of its own, so it belongs to one thread.
+ */
+#ifndef ADMIN_MESSAGES_CONTENT_H
+#define ADMIN_MESSAGES_CONTENT_H
+
+#include "common/base/err.h"
+#include "common/protocol/message.h"
+
+#define CONTENT_QUERY_MAX_BYTES 4096U   /* Limits each part of a query. */
+#define CONTENT_JSON_VALUES_MAX 200000U /* A JSON body with more values is huge. */
+
+/* A part that is NULL is not asked for. A message must satisfy all others. */
+struct content_query {
+    /* It is part of the body or of a property's value, also if that has it in JSON's escapes. The case of A to Z is
+     * ignored. A property that RocketMQ reserves, other than tags and keys, must be the text as a whole. */
+    const char *text;
+    /* PATH=VALUE, such as order.id=7 or items[0].sku=A1. An array without an index stands for any of its elements. */
+    const char *field;
+    const char *sql; /* It is a condition on the properties: common/sql/sql.h. */
+};
+
+enum content_verdict {
+    CONTENT_MATCH,
+    CONTENT_NO_MATCH,
+    CONTENT_NO_FIELD, /* The body is JSON, and the path leads nowhere in it. */
+    /* From here on, the body was passed over. */
+    CONTENT_BINARY,      /* It has a NUL byte. */
+    CONTENT_HUGE,        /* It decompresses to more than MESSAGE_BODY_MAX, or has too many JSON values. */
+    CONTENT_NO_JSON,     /* A field was asked for. */
+    CONTENT_UNDECODABLE, /* It is damaged, or its compression or character encoding is unknown. */
+    CONTENT_VERDICTS
+};
+/* Returns the verdict's name as a JSON key, such as "noJson". */
+const char *content_verdict_key(enum content_verdict verdict);
+
+struct content;
+
+/* The query is copied. *out is NULL if it asks for nothing, and after ERR_INVALID, which names the fault. */
+int content_compile(const struct content_query *query, struct content **out, struct err *err) MUSTCHECK;
+/* NULL is allowed. */
+void content_free(struct content *c);
+enum content_verdict content_match(struct content *c, const struct stored *m);
+
+struct excerpt {
+    struct str text; /* It is lent by the body, or by the condition until that is used again. */
+    bool is_cut_before, is_cut_after;
+};
+/* Returns up to max_bytes of a decompressed body, decoded, around the text or the field's value, or else from its
+ * beginning. No character is cut. With `c` NULL nothing is decoded. */
+struct excerpt content_excerpt(struct content *c, struct str body, size_t max_bytes);
+
+#endif
