@@ -53,14 +53,17 @@ void catalogue_release(struct catalogue *c);
 /* ---- writing (writes.c) ---- */
 
 enum assignment {
-    ASSIGN_CHANGES,   /* Only the fields that differ are written. */
+    ASSIGN_CHANGES,   /* Only the fields that differ or are contested are written. */
     ASSIGN_INHERITED, /* The same, but a concurrent change for the cluster wins. */
     ASSIGN_AGAIN,     /* All fields are written, so that no earlier change elsewhere overwrites them. */
+    ASSIGN_MINIMAL,   /* Like ASSIGN_CHANGES, but what a merge has decided is not written as a new change. */
 };
 
 /* Records that the object has these fields on one member, and no others. */
 void catalogue_assign(struct catalogue *c, struct str object, const char *member,
                       const struct object_view *wanted, enum assignment how);
+/* Call this after a merge has changed a topic's records. It removes those of this member that no longer count. */
+void catalogue_drop_outdated(struct catalogue *c, struct str topic);
 /* Makes the values of `own` the cluster's, for the selected fields. A selector is a field's name, a prefix that ends
  * with a colon, or "*". A topic's definition creates it on the present members. */
 void catalogue_share(struct catalogue *c, struct str object, const struct object_view *own,

@@ -92,6 +92,9 @@ void object_publish(struct state *s, struct str object, enum assignment how)
     if (how == ASSIGN_AGAIN && object_kind_of(object) == KIND_TOPIC &&
         !view_find(&view, STR(FIELD_RESERVE_TIME)))
         view_put(&view, &(struct view_field){.name = STR(FIELD_RESERVE_TIME)});
+    if (how == ASSIGN_CHANGES && s->level >= LEVEL_IDENTITY && !object_is_account(object) &&
+        object_kind_of(object) != KIND_MEMBER)
+        how = ASSIGN_MINIMAL;
     catalogue_assign(c, object, c->self, &view, how);
     view_clear(&view);
     if (object_kind_of(object) == KIND_MEMBER)
@@ -126,9 +129,11 @@ static void quota_install(struct state *s, const char *subject, const struct obj
 
 static void install(struct state *s, const struct entry *e, struct str object)
 {
-    const struct catalogue *c = &s->catalogue->copy;
-    struct object_view wanted = catalogue_view(c, object, c->self), had = object_describe(s, object);
+    struct catalogue *c = &s->catalogue->copy;
     enum object_kind kind = object_kind_of(object);
+    if (kind == KIND_TOPIC && s->level >= LEVEL_IDENTITY)
+        catalogue_drop_outdated(c, object);
+    struct object_view wanted = catalogue_view(c, object, c->self), had = object_describe(s, object);
     char name[OBJECT_NAME_SIZE];
     ENSURE(str_copy(object_name(object), name, sizeof name));
     if (!views_equal(&wanted, &had)) {

@@ -18,7 +18,7 @@ struct catalogue_record {
     struct str member; /* It holds only for this member, or for the whole cluster if that is empty. */
     struct str value;
     bool is_set;       /* Otherwise it is a tombstone. */
-    bool is_inherited; /* A new member has copied it from the others. */
+    bool is_inherited; /* A new member has copied it from the others, or it is a receipt (writes.c). */
     /* An author is one history of one member. A later history has a greater number. */
     uint64_t author, counter;
     uint64_t base;    /* A member's record overrides the cluster's records that have this digest. */

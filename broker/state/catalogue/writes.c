@@ -13,12 +13,10 @@ static struct shard *shard_of(struct catalogue *c, struct str object)
     return &c->shards[object_shard(object)];
 }
 
-/* A record for the cluster replaces those of the members too. `value` may be NULL. */
-static void write_field(struct catalogue *c, struct str object, struct str name, const char *member,
-                        const struct view_field *value, bool is_inherited)
+static void add_record(struct catalogue *c, struct str object, struct str name, const char *member,
+                       const struct view_field *value, bool is_inherited)
 {
     struct shard *shard = shard_of(c, object);
-    shard_remove(shard, shard_field(shard, object, name), *member ? member : NULL);
     shard_add(shard, &(struct catalogue_record){.object = object,
                                                 .field = name,
                                                 .member = str_of(member),
@@ -31,12 +29,63 @@ static void write_field(struct catalogue *c, struct str object, struct str name,
     c->writes++;
 }
 
+/* A record for the cluster replaces those of the members too. `value` may be NULL. */
+static void write_field(struct catalogue *c, struct str object, struct str name, const char *member,
+                        const struct view_field *value, bool is_inherited)
+{
+    struct shard *shard = shard_of(c, object);
+    shard_remove(shard, shard_field(shard, object, name), *member ? member : NULL);
+    add_record(c, object, name, member, value, is_inherited);
+}
+
 static void remove_object(struct catalogue *c, struct str object, const char *member)
 {
     struct shard *shard = shard_of(c, object);
     uint32_t count = shard->count;
     shard_remove(shard, shard_object(shard, object), member);
     c->writes += count - shard->count;
+}
+
+/* A new record would beat a deletion that has seen all sides of the conflict. But a retention is written, so that a
+ * shorter one that has lost cannot return. */
+static bool settles(const struct view_field *old, enum assignment how)
+{
+    return old && old->is_contested && (how != ASSIGN_MINIMAL || str_is(old->name, FIELD_RESERVE_TIME));
+}
+
+/* A member that has followed TOPIC_IS_REPLACED leaves that record, and puts a receipt beside it. The receipt says that
+ * it has the topic, but does not stand against a deletion which has seen the replacement. */
+static bool needs_receipt(const struct view_field *old, const struct view_field *field)
+{
+    return old && str_is(old->name, FIELD_DEFINITION) && str_is(old->value, TOPIC_IS_REPLACED) &&
+           str_is(field->value, TOPIC_IS_ORDINARY);
+}
+
+/* A receipt is outdated if a new deletion has left only tombstones, or only its own replacement. With more records, a
+ * creation was concurrent, and the topic stays. Beside a static topic, other records would hold its name for an
+ * ordinary one. */
+void catalogue_drop_outdated(struct catalogue *c, struct str topic)
+{
+    struct shard *shard = shard_of(c, topic);
+    struct record_span field = shard_field(shard, topic, STR(FIELD_DEFINITION));
+    uint32_t others = 0, creations = 0;
+    for (uint32_t i = 0; i < field.count; i++) {
+        bool is_other = str_is(field.at[i]->member, c->self) && !field.at[i]->is_inherited;
+        others += is_other;
+        creations += is_other && field.at[i]->is_set;
+    }
+    struct object_view own = catalogue_view(c, topic, c->self);
+    bool is_static = str_is(view_get(&own, FIELD_DEFINITION), TOPIC_IS_STATIC);
+    bool was_deleted = view_get(&own, FIELD_DELETION).p && (creations == 0 || others == 1);
+    view_clear(&own);
+    for (uint32_t i = field.count; i-- > 0;) {
+        const struct catalogue_record *r = field.at[i];
+        if (str_is(r->member, c->self) &&
+            (is_static ? !str_is(r->value, TOPIC_IS_STATIC) : was_deleted && r->is_inherited)) {
+            shard_remove(shard, (struct record_span){field.at + i, 1}, NULL);
+            c->writes++;
+        }
+    }
 }
 
 void catalogue_assign(struct catalogue *c, struct str object, const char *member,
@@ -54,12 +103,19 @@ void catalogue_assign(struct catalogue *c, struct str object, const char *member
     struct object_view had = catalogue_view(c, object, member);
     for (uint32_t i = 0; i < had.count; i++) {
         const struct view_field *old = &had.fields[i];
-        if ((old->is_set || old->is_contested) && !view_find(wanted, old->name))
+        if (how == ASSIGN_MINIMAL && str_is(old->name, FIELD_DELETION)) {
+            /* A tombstone would conflict with the next deletion. */
+            shard_remove(shard_of(c, object), shard_field(shard_of(c, object), object, old->name), member);
+            c->writes++;
+        } else if ((old->is_set || settles(old, how)) && !view_find(wanted, old->name)) {
             write_field(c, object, old->name, member, NULL, how == ASSIGN_INHERITED);
+        }
     }
     for (uint32_t i = 0; i < wanted->count; i++) {
         const struct view_field *field = &wanted->fields[i], *old = view_find(&had, field->name);
-        if (how == ASSIGN_AGAIN || !view_fields_equal(old, field) || (old && old->is_contested))
+        if (how == ASSIGN_MINIMAL && needs_receipt(old, field))
+            add_record(c, object, field->name, member, field, true);
+        else if (how == ASSIGN_AGAIN || !view_fields_equal(old, field) || settles(old, how))
             write_field(c, object, field->name, member, field, how == ASSIGN_INHERITED);
     }
     view_clear(&had);

@@ -37,10 +37,6 @@ struct holding {
     int64_t value;
     uint64_t digest; /* of its shard */
     changes_t surely_knows, maybe_knows;
-    changes_t may_ignore; /* deletions that were concurrent with a merge here */
-    /* a bit for each group that may not know of the last merge that changed the value */
-    uint32_t merge_unseen;
-    int64_t merged;    /* the value that this merge brought */
     changes_t revoked; /* Their passwords have held here, and no longer do. */
 };
 
@@ -111,7 +107,7 @@ static changes_t candidates(const struct object *o, uint32_t group)
     for (uint32_t i = 0; i < o->count; i++) {
         const struct change *c = &o->changes[i];
         bool replaces_shared = c->is_shared || (o->shared & ~c->surely_saw) == 0;
-        if (meant & o->at[group].surely_knows & ~o->at[group].may_ignore & bit(i))
+        if (meant & o->at[group].surely_knows & bit(i))
             set &= ~(replaces_shared ? c->surely_saw : c->surely_saw & ~o->shared);
     }
     return set;
@@ -134,9 +130,7 @@ static void check(struct catalogue_history *h, const struct object *o, uint32_t 
     bool gives_access = o->kind == KIND_USER && value > 0;
     if (gives_access && has_conflict(o, group))
         world_fail(w, "C4: %s has the password %" PRId64 " in spite of a concurrent change", o->name, value);
-    bool outlasts_deletion =
-        value != ABSENT && value == o->at[group].merged && (allowed & o->at[group].may_ignore);
-    if ((sources & allowed) || outlasts_deletion || (value == DISABLED && __builtin_popcountll(allowed) > 1))
+    if ((sources & allowed) || (value == DISABLED && __builtin_popcountll(allowed) > 1))
         return;
     if (sources && !(sources & meant_for(o, group)))
         world_fail(w, "C3: %s has the value %" PRId64 ", which was meant for another group", o->name, value);
@@ -174,8 +168,6 @@ static void add_change(struct world *w, struct object *o, int64_t value, bool is
                is_shared ? "the cluster" : "this group");
     o->changes[o->count] = (struct change){w->group, is_shared, value, at->surely_knows, at->maybe_knows};
     o->shared |= is_shared ? bit(o->count) : 0;
-    for (uint32_t i = 0; is_shared && value == ABSENT && i < w->cluster->count; i++)
-        o->at[i].may_ignore |= o->at[i].merge_unseen >> w->group & 1 ? bit(o->count) : 0;
     at->surely_knows |= bit(o->count);
     at->maybe_knows |= bit(o->count++);
     w->count.own_changes += !is_shared;
@@ -190,11 +182,6 @@ static void note_merge(struct world *w, struct object *o, int64_t value)
     world_note(w, "%s is %" PRId64 " after a merge", o->name, value);
     w->count.changes_merged++;
     w->count.revocations_merged += o->kind == KIND_USER && at->value > 0 && value <= 0;
-    if (o->kind == KIND_USER || value == ABSENT)
-        return;
-    at->merged = value;
-    at->merge_unseen = ~(1u << w->group);
-    at->may_ignore |= o->shared & with_value(o, ABSENT) & ~at->surely_knows;
 }
 
 /* An operator may share a password again from a group that still has it. That is a new change. */
@@ -221,19 +208,11 @@ static void learn(struct catalogue_history *h, struct object *o, uint32_t group,
 static void spread_knowledge(struct catalogue_history *h, struct object *o, uint64_t digest)
 {
     changes_t common = 0;
-    uint32_t equal = 0;
-    for (uint32_t i = 0; i < h->cluster->count; i++) {
-        if (o->at[i].digest != digest)
-            continue;
-        common |= o->at[i].surely_knows;
-        equal |= 1u << i;
-    }
-    for (uint32_t i = 0; i < h->cluster->count; i++) {
-        if (!(equal >> i & 1))
-            continue;
-        o->at[i].merge_unseen &= ~equal;
-        learn(h, o, i, common);
-    }
+    for (uint32_t i = 0; i < h->cluster->count; i++)
+        common |= o->at[i].digest == digest ? o->at[i].surely_knows : 0;
+    for (uint32_t i = 0; i < h->cluster->count; i++)
+        if (o->at[i].digest == digest)
+            learn(h, o, i, common);
 }
 
 static void observe(const struct group_monitor *m, struct object *o, const struct state *s,

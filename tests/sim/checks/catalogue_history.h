@@ -7,9 +7,6 @@
  *   C3  a change for one group stays with that group
  *   C4  a password that was replaced, disabled or deleted never returns, and concurrent changes give no access
  *
- * One case counts as concurrent although no operator is: a member merges a change of a topic or consumer group, and a
- * deletion is shared that has not seen that merge. The member may then keep the object (docs/reference/limits.md).
- *
  * The checker follows a few topics, consumer groups and users through each group's committed entries. It reads them
  * from the tables that serve clients, and does not use the catalogue's rules of precedence.
  */

@@ -196,6 +196,85 @@ START_TEST(a_damaged_contact_is_refused)
 }
 END_TEST
 
+/* ---- a deletion that has not seen this group's last merge ---- */
+
+static void replace_in_cluster(struct member *g)
+{
+    delete_in_cluster(g);
+    put_topic(g, 2, "");
+    share(g, "Topic:T", FIELD_DEFINITION);
+}
+
+START_TEST(a_merged_conflict_does_not_outlast_the_next_deletion)
+{
+    ck_assert(put_group(a, "{}") && put_group(b, "{\"retryMaxTimes\":3}") && put_quota(a, 1) &&
+              put_quota(b, 2));
+    share(a, "Group:g", FIELD_DEFINITION);
+    share(a, "Quota:Topic:T", FIELD_DEFINITION);
+    delete_in_cluster(a);
+    restore(b, b->place.index);
+    struct buf *earlier = shards_of(a, CATALOGUE_SHARDS);
+    pull(a, b);
+    ck_assert(merge(b, earlier) && topic_on(b));
+    buf_unref(earlier);
+    ck_assert(COMMIT(a, GROUP_DELETE, GroupDelete, group_delete, .name = "g") && put_quota(a, 0));
+    share_deletion(a, "Group:g");
+    share_deletion(a, "Quota:Topic:T");
+    share_deletion(a, "Topic:T");
+    pull(b, a);
+    ck_assert(!state_group(b->state, STR("g")) && !state_quota(b->state, STR("Topic:T")) && !topic_on(b));
+}
+END_TEST
+
+START_TEST(a_replaced_topic_follows_the_next_deletion_unless_it_has_later_messages)
+{
+    bool is_replaced_again = _i & 1, has_later_message = _i & 2;
+    replace_in_cluster(a);
+    pull(b, a);
+    first_uid = topic_on(b)->uid;
+    (is_replaced_again ? replace_in_cluster : delete_in_cluster)(a);
+    put_topic(b, 2, "");
+    ck_assert_int_eq(send_to_b(PLAIN, has_later_message ? a->wall_ms + 1 : 1)->code, 0);
+    ck_assert(b_keeps_the_topic() == has_later_message);
+    ck_assert((topic_on(b) != NULL) == (is_replaced_again || has_later_message));
+}
+END_TEST
+
+/* c deletes the old topic, and knows nothing of the new one. */
+START_TEST(a_replaced_topic_outlasts_a_deletion_that_has_not_seen_it)
+{
+    (_i == 0 ? delete_in_cluster : replace_in_cluster)(c);
+    replace_in_cluster(a);
+    pull(b, a);
+    ck_assert_uint_ne(topic_on(b)->uid, first_uid);
+    first_uid = topic_on(b)->uid;
+    if (_i == 2) /* This takes only a's creation back. */
+        delete_in_cluster(a);
+    pull(c, a);
+    pull(b, c);
+    ck_assert(b_keeps_the_topic());
+    ck_assert(catalogue_is_uniform(state_catalogue(b->state), STR("Topic:T")));
+}
+END_TEST
+
+/* Replicas of an earlier release apply the same entries. */
+START_TEST(below_its_level_a_merge_writes_what_it_always_did)
+{
+    roll_back(b, 0);
+    b->place.term = 1;
+    ck_assert(COMMIT(b, LEVEL, Level, level, .level = LEVEL_IDENTITY - 1 + _i));
+    put_topic(b, 4, "");
+    start(b, false);
+    restore(b, b->place.index);
+    settle(pull);
+    replace_in_cluster(a);
+    pull(b, a);
+    delete_in_cluster(a);
+    pull(b, a);
+    ck_assert((topic_on(b) != NULL) == (_i == 0));
+}
+END_TEST
+
 /* ---- a store that is an older copy ---- */
 
 START_TEST(an_older_copy_loses_no_revocation_of_either_history)
@@ -249,6 +328,10 @@ int main(void)
     tcase_add_test(tc, a_group_that_was_down_follows_although_another_was_silent_and_a_timer_falls_due);
     tcase_add_loop_test(tc, a_send_just_behind_the_merge_is_refused, 0, SENDS);
     tcase_add_loop_test(tc, a_lost_tail_cancels_no_deletion_and_hides_no_restore, 0, 2);
+    tcase_add_test(tc, a_merged_conflict_does_not_outlast_the_next_deletion);
+    tcase_add_loop_test(tc, a_replaced_topic_follows_the_next_deletion_unless_it_has_later_messages, 0, 4);
+    tcase_add_loop_test(tc, a_replaced_topic_outlasts_a_deletion_that_has_not_seen_it, 0, 3);
+    tcase_add_loop_test(tc, below_its_level_a_merge_writes_what_it_always_did, 0, 2);
     tcase_add_loop_test(tc, an_older_copy_loses_no_revocation_of_either_history, 0, 2);
     tcase_add_test(tc, restarts_lengthen_no_vector);
     tcase_add_test(tc, a_send_at_the_time_of_the_deletion_is_not_later);
