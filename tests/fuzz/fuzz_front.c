@@ -14,6 +14,7 @@
 #undef ck_assert_msg
 #define ck_assert_msg(cond, ...) ENSURE(cond)
 
+#define RIG_ALL_MODULES
 #include "broker/messaging/delay/recall.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/state/index/keys.h"

@@ -73,16 +73,17 @@ static inline void rig_raise(const struct front *f, struct front_event *e)
     rig.raise(f, e);
 }
 
-/* A test may define RIG_MODULES as the rows that it needs. Otherwise it gets all that work without a real store. */
+/* A test defines RIG_MODULES as the rows that it needs, beside the two that a new leader runs. A test of the whole
+ * broker defines RIG_ALL_MODULES, and gets all rows that work without a real store. */
 static inline void rig_start_modules(void)
 {
     struct err err;
-#ifdef RIG_MODULES
-    const enum module_id wanted[] = {RIG_MODULES};
+#ifdef RIG_ALL_MODULES
+    ck_assert_int_eq(modules_start_before(&rig.m, MODULE_backup, &err), 0);
+#else
+    const enum module_id wanted[] = {MODULE_system_topics, MODULE_level, RIG_MODULES};
     for (size_t i = 0; i < sizeof wanted / sizeof wanted[0]; i++)
         ck_assert_int_eq(modules_start(&rig.m, wanted[i], &err), 0);
-#else
-    ck_assert_int_eq(modules_start_before(&rig.m, MODULE_backup, &err), 0);
 #endif
     rig.raise = rig.f.raise;
     rig.f.raise = rig_raise;

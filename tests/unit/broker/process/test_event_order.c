@@ -1,4 +1,5 @@
 /* test_event_order.c - a leader that hangs, a stale table of users, and a full topic table. */
+#define RIG_ALL_MODULES
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/replica/freshness.h"

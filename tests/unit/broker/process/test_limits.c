@@ -1,4 +1,5 @@
 /* The manual's limits that are too large to reach with requests. The tests set the counts that the broker compares. */
+#define RIG_ALL_MODULES
 #include "broker/messaging/consume/hold.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/responses/answer.h"

@@ -2,6 +2,7 @@
  * How clients find their place in a queue: the questions of RocketMQ's clients, one after the other
  * (RebalancePushImpl.computePullFromWhere), with a message stored before each of them. The group must get it.
  */
+#define RIG_ALL_MODULES
 #include "broker/pipeline/creation/create.h"
 #include "tests/unit/broker/process/rig.h"
 

@@ -2,6 +2,7 @@
  * the registrar, the connections and the clock. */
 #include <time.h>
 
+#define RIG_MODULES MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/cluster/registration/introducer.h"
 #include "broker/state/readers/peer_groups.h"
 #include "common/rpc/caller.h"

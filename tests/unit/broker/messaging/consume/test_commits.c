@@ -1,4 +1,5 @@
 /* What the leader keeps in memory about consumers, and its limits: commits, notes of finished messages, first pulls. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/messaging/consume/finished.h"
 #include "broker/messaging/consume/first_pulls.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"

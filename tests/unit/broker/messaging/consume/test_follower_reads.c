@@ -1,4 +1,6 @@
 /* test_follower_reads.c - who is sent to a follower, what a follower answers, and what it leaves to the leader. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/state/index/qindex.h"
 #include "tests/unit/broker/process/rig.h"
 

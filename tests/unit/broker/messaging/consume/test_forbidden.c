@@ -1,4 +1,6 @@
 /* Each setting that forbids something, of the broker, of a group, of a topic: first allowed, then forbidden. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/process/rig.h"
 
 static void put_group(const char *setting)

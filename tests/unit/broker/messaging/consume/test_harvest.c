@@ -1,4 +1,5 @@
 /* Pulls with an SQL condition: rounds, pieces, and what may happen between two of them. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers
 #include "broker/messaging/consume/harvest.h"
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/process/rig.h"

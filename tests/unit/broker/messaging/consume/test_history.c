@@ -2,6 +2,7 @@
  * After a change of history no consumer skips a message: who is sent back, whose commits count, and what a later
  * connection or leader knows of that. The queue had SAFE messages at the change, and has END now.
  */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/rewind.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"
 

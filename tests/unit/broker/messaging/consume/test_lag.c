@@ -1,4 +1,6 @@
 /* What operators are told about a group on a queue: its lag, its times, its failures, and whether it is stuck. */
+#define RIG_MODULES \
+    MODULE_stuck, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/failures.h"
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/consume/retired.h"

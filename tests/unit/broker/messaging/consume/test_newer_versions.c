@@ -1,4 +1,5 @@
 /* Pulls that are ahead of their consumer's heartbeats. Group g forbids broadcasts, as after updateSubGroup. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/pipeline/clients/push.h"
 #include "broker/pipeline/clients/subscription_query.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"

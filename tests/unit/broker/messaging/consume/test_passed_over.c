@@ -1,4 +1,5 @@
 /* What counts as passed over while the members of a group have different filters, and how long it is reported. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/consume/passed_over.h"
 #include "tests/unit/broker/pipeline/clients/copies_rig.h"
 

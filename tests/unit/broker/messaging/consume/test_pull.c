@@ -1,6 +1,8 @@
 /*
  * Pulls: what each offset is answered with, filters, long polling, bytes from the disk.
  */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/process/rig.h"
 

@@ -1,4 +1,6 @@
 /* Pulls under special conditions: guessed offsets, unknown subscriptions, resized topics, budgets and lost clients. */
+#define RIG_MODULES \
+    MODULE_resizer, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/harvest.h"
 #include "broker/messaging/consume/young.h"
 #include "broker/messaging/stats/recent.h"

@@ -1,4 +1,5 @@
 /* An operator moves offsets: where to, and that no consumer undoes it. Group g is at 80 of 100 on queue 0 of T. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/pipeline/replica/level.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/broker/process/rig.h"

@@ -1,4 +1,5 @@
 /* test_rewind.c - how long readers are checked after a change of history, and which offsets a confirmation covers. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/gather.h"
 #include "broker/messaging/consume/rewind.h"
 #include "broker/pipeline/replica/level.h"

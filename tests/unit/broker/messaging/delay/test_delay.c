@@ -2,6 +2,8 @@
  * test_delay.c - messages that are delivered later: what asks for that, how they wait, that the leader delivers them,
  * and messages that a consumer gives back.
  */
+#define RIG_MODULES \
+    MODULE_deliver, MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/delay/recall.h"
 #include "broker/messaging/produce/entry.h"
 #include "broker/pipeline/context/counters.h"

@@ -1,4 +1,5 @@
 /* The limits, timing and failures of pops and acks on lite topics. Client c of group g subscribes to "a" and "b". */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/messaging/lite/lite_requests.h"
 
 static void begin(void)

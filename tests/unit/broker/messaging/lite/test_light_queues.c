@@ -1,4 +1,5 @@
 /* Light queues: dispatch, pulls, offsets, retention and expiry. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/messaging/lite/lite_rig.h"
 
 #define TO(names)            PROP_DISPATCH "\1" names "\2"

@@ -1,4 +1,5 @@
 /* Lite topics: subscriptions, pops in order, acknowledgements, dead letters and resets. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/messaging/lite/lag.h"
 #include "broker/pipeline/context/counters.h"
 #include "common/protocol/grpc_fields.h"

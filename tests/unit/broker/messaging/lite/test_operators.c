@@ -1,4 +1,6 @@
 /* What operators learn about lite topics: the bodies of RocketMQ's admin requests, and each group's lag. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/lite/lag.h"
 #include "tests/unit/broker/messaging/lite/lite_requests.h"
 

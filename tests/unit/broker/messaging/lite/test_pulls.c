@@ -1,4 +1,7 @@
 /* Pulls and offsets on a light queue. Message n of the first five in %LMQ%q was stored n seconds after the start. */
+#define RIG_MODULES                                                                               \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
+        MODULE_second
 #include "broker/messaging/consume/rewind.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "tests/unit/broker/messaging/lite/lite_requests.h"

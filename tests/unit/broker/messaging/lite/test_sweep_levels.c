@@ -1,4 +1,5 @@
 /* Sweeps and commits must stay readable for older replicas, which stop at a field that they do not know. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/messaging/lite/lite_rig.h"
 
 static uint64_t logged_sweep_time(void)

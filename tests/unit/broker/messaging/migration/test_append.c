@@ -1,4 +1,5 @@
 /* test_append.c - what the leader of a migration does about the room on its disk. */
+#define RIG_MODULES MODULE_disk_space
 #include "broker/pipeline/replica/level.h"
 #include "tests/unit/broker/process/rig.h"
 

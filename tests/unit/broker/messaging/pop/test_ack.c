@@ -1,4 +1,5 @@
 /* test_ack.c - receipt handles, acks, changes of the invisible time, retry policies and dead letters. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/messaging/pop/pop_rig.h"
 
 static struct pop_handle pop_one(int32_t opaque, const char *expected)

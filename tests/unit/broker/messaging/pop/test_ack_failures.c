@@ -1,4 +1,5 @@
 /* Acks, changes and dead letters that race with other entries, fail or meet a limit; and how they share entries. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/messaging/pop/dead_letter.h"
 #include "broker/state/migration/migration.h"
 #include "tests/unit/broker/messaging/pop/clocked_pops.h"

@@ -1,4 +1,6 @@
 /* No member of a POP group loses a message to the filter of another. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/pop/dispatcher.h"
 #include "broker/state/leases/pop_filters.h"
 #include "tests/unit/broker/messaging/pop/pop_rig.h"

@@ -1,4 +1,5 @@
 /* The limits of POP that take too long or too many messages for tests/system/interface/30_limits.py. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/pop/dispatcher.h"
 #include "broker/state/internal.h"

@@ -1,4 +1,6 @@
 /* Members of a POP group with different filters do not delay each other, and one that joins loses nothing. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/pop/dispatcher.h"
 #include "broker/state/leases/pop_filters.h"
 #include "tests/unit/broker/messaging/pop/pop_rig.h"

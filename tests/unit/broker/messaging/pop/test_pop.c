@@ -1,4 +1,6 @@
 /* test_pop.c - which messages pops, peeks and notifications get, and what becomes of those that wait. */
+#define RIG_MODULES \
+    MODULE_resizer, MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/pop/dispatcher.h"
 #include "broker/state/tables/resizes.h"
 #include "tests/unit/broker/messaging/pop/pop_rig.h"

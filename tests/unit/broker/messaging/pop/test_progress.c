@@ -1,4 +1,6 @@
 /* Every message of a POP group is delivered or dead-lettered in the end, and counts as lag until then. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_report_handlers
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/pop/view.h"
 #include "broker/pipeline/context/counters.h"

@@ -1,4 +1,5 @@
 /* Tests pulls, pops and long responses while readsMaxBytes is used up. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/messaging/pop/pop_rig.h"
 

@@ -1,4 +1,6 @@
 /* Which messages a pop selects: at its limits, after retention, in FIFO order, by priority, and in a repetition. */
+#define RIG_MODULES \
+    MODULE_resizer, MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/harvest.h"
 #include "broker/messaging/pop/dispatcher.h"
 #include "tests/unit/broker/messaging/pop/clocked_pops.h"

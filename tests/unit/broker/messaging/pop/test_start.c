@@ -1,4 +1,5 @@
 /* test_start.c - groups that have not popped yet: where they begin, and their request mode. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/process/backlog_rig.h"
 
 /* With _i = 1 the queue's first message is far from the log's end, and so not young. */

@@ -1,4 +1,6 @@
 /* When a waiting pop is served, and what becomes of a pop whose entry, read, client or leader fails. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/consume/harvest.h"
 #include "broker/messaging/pop/dispatcher.h"
 #include "broker/messaging/stats/recent.h"

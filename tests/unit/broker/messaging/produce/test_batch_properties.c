@@ -1,4 +1,5 @@
 /* What the messages of a batch inherit from the properties in the request's header. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "common/protocol/batch_properties.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"
 

@@ -1,4 +1,5 @@
 /* test_compact_sends.c - from LEVEL_COMPACT on small messages take less of the log, and no client can tell. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/state/migration/migration.h"
 #include "common/protocol/lite.h"
 #include "tests/unit/broker/process/backlog_rig.h"

@@ -1,4 +1,5 @@
 /* test_durability.c - which class a send gets, and that an offset told before the commit comes true. */
+#define RIG_MODULES MODULE_deliver, MODULE_send_handlers, MODULE_admin_handlers
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/replica/level.h"
 #include "tests/unit/broker/process/rig.h"

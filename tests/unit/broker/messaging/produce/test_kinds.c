@@ -1,4 +1,7 @@
 /* Where a send goes, and in which form: typed, prioritized, delayed, half, retried, repeated or dispatched. */
+#define RIG_MODULES                                                                                       \
+    MODULE_resizer, MODULE_deliver, MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, \
+        MODULE_second
 #include "broker/messaging/delay/recall.h"
 #include "broker/messaging/produce/dispatch.h"
 #include "broker/messaging/produce/typed_send.h"

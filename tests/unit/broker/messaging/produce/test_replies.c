@@ -1,4 +1,6 @@
 /* Request-reply: a reply is stored, pushed to its requester here or at another replica, and then confirmed. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/produce/reply_address.h"
 #include "broker/process/peer_requests.h"
 #include "common/protocol/send_header.h"

@@ -1,6 +1,7 @@
 /*
  * Sends: creation of topics by use, batches, limits to the byte, what is refused and with which code.
  */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/replica/level.h"
 #include "tests/unit/broker/process/rig.h"

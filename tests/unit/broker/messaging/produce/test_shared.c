@@ -1,4 +1,5 @@
 /* test_shared.c - the sends of one turn share a log entry, and no sender can tell. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_admin_handlers
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/process/backlog_rig.h"
 #include "tests/unit/broker/process/clocked_rig.h"

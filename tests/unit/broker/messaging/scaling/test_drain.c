@@ -1,4 +1,6 @@
 /* Drains from T, which has 4 queues, into W. Message n has the body n and the key n % KEYS, and lies in queue n % 4. */
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/scaling/drainer.h"
 #include "broker/state/tables/drains.h"
 #include "tests/unit/broker/process/backlog_rig.h"

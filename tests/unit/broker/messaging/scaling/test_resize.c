@@ -1,4 +1,7 @@
 /* Topic T gets more or fewer queues while group g consumes it in order. */
+#define RIG_MODULES                                                                        \
+    MODULE_deliver, MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, \
+        MODULE_admin_handlers, MODULE_resizer, MODULE_second
 #include "broker/messaging/scaling/resizer.h"
 #include "broker/messaging/stats/pulls.h"
 #include "broker/pipeline/replica/leaders.h"

@@ -2,6 +2,7 @@
  * Limits are on what is there now. Each is passed here many times over by the sum of a life, with something that
  * stays all the while, and afterwards there is room.
  */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "tests/lib/long_cases.h"
 #include "tests/unit/broker/process/rig.h"
 

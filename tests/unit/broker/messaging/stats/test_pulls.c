@@ -1,4 +1,5 @@
 /* test_pulls.c - the leader knows who has pulled which queue, and how far. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers
 #include "broker/messaging/stats/pulls.h"
 #include "tests/unit/broker/process/rig.h"
 

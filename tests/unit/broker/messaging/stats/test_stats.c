@@ -1,4 +1,7 @@
 /* test_stats.c - lag, rates, stuck queues, the changes of all topics, and the history of leaders. */
+#define RIG_MODULES                                                                      \
+    MODULE_stuck, MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, \
+        MODULE_admin_handlers, MODULE_report_handlers, MODULE_second
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/consume/stuck.h"
 #include "broker/messaging/stats/meter.h"

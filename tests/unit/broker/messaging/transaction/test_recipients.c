@@ -1,4 +1,6 @@
 /* Who gets a check-back. The client on connection N is a member of the producer group p, and has the port 4321 + N. */
+#define RIG_MODULES \
+    MODULE_deliver, MODULE_send_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/produce/send.h"
 #include "broker/messaging/transaction/elsewhere.h"
 #include "broker/messaging/transaction/recipients.h"

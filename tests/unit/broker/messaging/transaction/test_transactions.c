@@ -2,6 +2,8 @@
  * test_transactions.c - transaction messages at the leader: what END_TRANSACTION answers, when producers are asked, and
  * what becomes of a message that nobody decides.
  */
+#define RIG_MODULES \
+    MODULE_deliver, MODULE_send_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/delay/deliver.h"
 #include "broker/messaging/transaction/elsewhere.h"
 #include "broker/messaging/transaction/hasten.h"

@@ -1,5 +1,6 @@
 /* test_admission.c - clients of a listener without sockets: they are notified, and cannot pass by access control.
  * The last cases are about the key that a socket's network thread gets. */
+#define RIG_MODULES MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/admission/thread_key.h"
 #include "broker/pipeline/clients/push.h"

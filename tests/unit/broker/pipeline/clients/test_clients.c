@@ -1,6 +1,9 @@
 /*
  * Who is connected: joining and leaving over real connections on loopback, and who is told (40).
  */
+#define RIG_MODULES                                                                           \
+    MODULE_leadership, MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, \
+        MODULE_admin_handlers, MODULE_second
 #include "broker/pipeline/clients/push.h"
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/process/rig.h"

@@ -1,4 +1,5 @@
 /* The copies of consumers' heartbeats: what they hold, when they end, and which filter they give to a pull. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/pipeline/clients/copies_rig.h"
 
 #define TEXT_MAX_BYTES ((size_t)128 << 10)

@@ -1,4 +1,5 @@
 /* test_quotas.c - token buckets, and what the front charges to a topic's quota. No test depends on how fast it runs. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_admin_handlers
 #include "broker/pipeline/quota/bucket.h"
 #include "broker/pipeline/quota/throttle.h"
 #include "tests/unit/broker/process/rig.h"

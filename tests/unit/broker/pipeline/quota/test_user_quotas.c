@@ -1,4 +1,5 @@
 /* test_user_quotas.c - several users, quotas and connections at once. The users come from the files of ACL 1.0. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_admin_handlers
 #include "broker/pipeline/access/judge.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/protocols/remoting/handlers.h"

@@ -1,7 +1,7 @@
 /* test_freshness.c - when a replica may be sure that its accounts have every change up to a moment. */
 #include "broker/pipeline/replica/freshness.h"
 
-#define RIG_MODULES MODULE_freshness, MODULE_system_topics, MODULE_level
+#define RIG_MODULES MODULE_freshness
 #include "tests/unit/broker/process/rig.h"
 
 static uint32_t news;

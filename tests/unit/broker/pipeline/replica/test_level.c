@@ -3,6 +3,7 @@
  */
 #include "broker/pipeline/replica/level.h"
 
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_second
 #include "broker/state/internal.h"
 #include "tests/unit/broker/process/rig.h"
 

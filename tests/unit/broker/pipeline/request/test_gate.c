@@ -1,6 +1,7 @@
 /*
  * Where requests are handled: here, relayed, parked, given up; and what proposals come to.
  */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers
 #include "common/protocol/send_header.h"
 #include "tests/unit/broker/process/rig.h"
 

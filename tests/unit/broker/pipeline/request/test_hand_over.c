@@ -1,4 +1,5 @@
 /* What the members of group g are told about topic T: their shares (38), and what is finished above an offset (14). */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/consume/finished.h"
 #include "broker/pipeline/replica/level.h"
 #include "tests/unit/broker/process/rig.h"

@@ -3,6 +3,7 @@
  */
 #include "broker/pipeline/request/stamp.h"
 
+#define RIG_MODULES MODULE_admin_handlers
 #include "broker/state/internal.h"
 #include "common/base/clock.h"
 #include "tests/unit/broker/process/rig.h"

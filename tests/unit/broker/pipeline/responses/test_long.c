@@ -1,6 +1,7 @@
 /*
  * Requests about very much: the loop must come back to its sockets meanwhile, and the answer must be whole.
  */
+#define RIG_ALL_MODULES
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/responses/answer.h"
 #include "common/json/json.h"

@@ -1,4 +1,5 @@
 /* test_gossip.c - what replicas tell each other about clients, and when a client with leases counts as gone. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_client_handlers
 #include "broker/protocols/grpc/gossip.h"
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 

@@ -1,4 +1,5 @@
 /* test_listener.c - the gRPC listener from start to shutdown: methods, decoding, counters and the health service. */
+#define RIG_MODULES MODULE_client_handlers
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 
 #define HEALTH "/grpc.health.v1.Health/"

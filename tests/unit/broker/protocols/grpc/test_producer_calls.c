@@ -1,4 +1,5 @@
 /* test_producer_calls.c - the remoting requests that sends, transactions and recalls become, and their responses. */
+#define RIG_MODULES MODULE_client_handlers
 #include "broker/messaging/delay/recall.h"
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 

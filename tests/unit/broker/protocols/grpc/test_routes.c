@@ -1,4 +1,5 @@
 /* test_routes.c - the queues, assignments and endpoints that clients are told. */
+#define RIG_MODULES MODULE_admin_handlers
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 
 #define ONE      "'10.0.0.1:8081'"

@@ -1,4 +1,5 @@
 /* test_telemetry.c - how Telemetry streams and heartbeats keep a client registered, and what it is told. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 
 #define FIFO_GROUP "'consumeMessageOrderly':true"

@@ -2,6 +2,7 @@
  * Ready is who would carry out a first send: step by step from a group that has just begun to one that nameservers
  * know.
  */
+#define RIG_MODULES MODULE_replica_drain
 #include "broker/pipeline/creation/create.h"
 #include "broker/protocols/monitor/ready.h"
 #include "common/net/conn.h"

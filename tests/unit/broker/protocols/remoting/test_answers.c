@@ -2,6 +2,9 @@
  * What operators and clients are told is used: an offset is pulled at, a time is searched for, a name is asked for
  * again.
  */
+#define RIG_MODULES                                                                                 \
+    MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_report_handlers, \
+        MODULE_second
 #include "broker/pipeline/creation/create.h"
 #include "common/json/json.h"
 #include "tests/unit/broker/process/rig.h"

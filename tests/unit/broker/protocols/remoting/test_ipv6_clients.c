@@ -1,4 +1,5 @@
 /* test_ipv6_clients.c - IPv6 clients are told apart, and are listed also between replicas of different releases. */
+#define RIG_MODULES MODULE_client_handlers
 #include "broker/protocols/remoting/handlers.h"
 #include "tests/unit/broker/process/rig.h"
 

@@ -1,4 +1,5 @@
 /* Messages by key (12): what is found, pages and limits, bad requests, and disks and leaders that fail meanwhile. */
+#define RIG_MODULES MODULE_send_handlers
 #include "broker/messaging/produce/entry.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/state/index/keys.h"

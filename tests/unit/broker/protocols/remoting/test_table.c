@@ -2,6 +2,7 @@
  * The real table of request codes, every row: what the leader answers, what a follower does with it, and what
  * becomes of it while there is no leader. A new BROKER handler in requests.def needs a row here.
  */
+#define RIG_ALL_MODULES
 #include "broker/pipeline/replica/level.h"
 #include "common/audit/audit_codes.h"
 #include "common/json/json.h"

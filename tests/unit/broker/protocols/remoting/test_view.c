@@ -1,4 +1,5 @@
 /* A message by its position (33): the ids that senders get open their messages, other positions open nothing. */
+#define RIG_MODULES MODULE_send_handlers
 #include "tests/unit/broker/process/rig.h"
 
 #define BATCH 3

@@ -1,4 +1,5 @@
 /* test_aid.c - when the leader lets a damaged replica go. */
+#define RIG_MODULES MODULE_front
 #include "broker/storage/repair/aid.h"
 #include "tests/unit/broker/process/rig.h"
 

@@ -1,4 +1,5 @@
 /* test_agreement.c - the leader deletes from its log only what the other replica's settings would delete too. */
+#define RIG_MODULES MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/storage/retention/agreement.h"
 #include "broker/storage/retention/retention.h"
 #include "tests/unit/broker/process/clocked_rig.h"

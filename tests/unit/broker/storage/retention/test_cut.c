@@ -1,4 +1,5 @@
 /* test_cut.c - what a deletion costs where offsets alone do not tell: POP, lite topics, hidden and trimmed queues. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/state/light/light.h"
 #include "broker/storage/retention/retention.h"
 #include "broker/storage/retention/unread.h"

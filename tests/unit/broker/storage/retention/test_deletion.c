@@ -1,4 +1,7 @@
 /* test_deletion.c - by which clock and whose settings messages go, and what a deletion is said to cost. */
+#define RIG_MODULES                                                                        \
+    MODULE_resizer, MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, \
+        MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/pull.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/readers/readers.h"

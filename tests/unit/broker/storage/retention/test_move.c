@@ -2,6 +2,7 @@
  * test_move.c - before the log forgets its oldest part, the leader stores again what is still needed of it. Afterwards
  * the old bytes are overwritten, and everybody still finds his message by the names that he knows.
  */
+#define RIG_MODULES MODULE_deliver, MODULE_send_handlers
 #include "broker/pipeline/message/parking.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/storage/retention/move.h"

@@ -1,4 +1,5 @@
 /* test_reader_tracker.c - when a broadcasting consumer's offset counts as read, and when a reader may expire. */
+#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/state/readers/tombstones.h"
 #include "broker/storage/retention/reader_place.h"
 #include "broker/storage/retention/reader_tracker.h"

@@ -4,6 +4,9 @@
  */
 #include <time.h>
 
+#define RIG_MODULES                                                                               \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
+        MODULE_second
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/storage/retention/laggards.h"

@@ -1,4 +1,5 @@
 /* test_receipts.c - acks, changes and renewals of received messages, and the subscriptions of lite consumers. */
+#define RIG_MODULES MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 

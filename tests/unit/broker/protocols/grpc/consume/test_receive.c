@@ -1,4 +1,5 @@
 /* test_receive.c - the pops of a ReceiveMessage call, their timing, and what becomes of each popped message. */
+#define RIG_MODULES MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"

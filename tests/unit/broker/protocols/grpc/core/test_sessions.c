@@ -1,4 +1,5 @@
 /* test_sessions.c - which calls belong to one session, how long it lasts, its limits, and its handle. */
+#define RIG_MODULES MODULE_client_handlers
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/protocols/grpc/core/session_table.h"

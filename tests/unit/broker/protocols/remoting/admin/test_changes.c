@@ -1,5 +1,6 @@
 /* What operators change by request: attributes of topics, settings, bans. Restarts:
  * tests/system/broker/66_requests.py. */
+#define RIG_MODULES MODULE_detachment, MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/pipeline/config/live_settings.h"
 #include "broker/pipeline/replica/detachment.h"
 #include "broker/pipeline/replica/level.h"

@@ -2,6 +2,7 @@
  * test_operators.c - what operators see of transactions and do about them: the list of those that are undecided, how
  * one ended, and one that was given up and is asked for again.
  */
+#define RIG_MODULES MODULE_deliver, MODULE_send_handlers
 #include "broker/pipeline/message/parking.h"
 #include "broker/pipeline/replica/level.h"
 #include "tests/lib/hang_guard.h"
