@@ -56,7 +56,7 @@ static struct str skip(struct str s, size_t count)
 
 static bool has_byte(struct str s, char byte)
 {
-    return s.len > 0 && memchr(s.p, byte, s.len);
+    return s.p && memchr(s.p, byte, s.len);
 }
 
 /* ---- text ---- */
@@ -104,7 +104,7 @@ static const char *find_literally(struct content *c, struct str text)
     return at ? text.p + (at - folded) : NULL;
 }
 
-/* Python and PHP write all JSON in ASCII, with \uXXXX. If only that has the needle, *text becomes the unescaped text. */
+/* Python and PHP write JSON in ASCII, with \uXXXX. If the needle is found there, *text becomes the unescaped text. */
 static const char *find(struct content *c, struct str *text)
 {
     const char *at = find_literally(c, *text);

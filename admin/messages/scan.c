@@ -21,8 +21,8 @@ struct scan_filter scan_everything(const char *topic)
 
 static bool matches_header(const struct scan_filter *f, const struct stored *m)
 {
-    return m->store_ms >= f->begin_ms && m->store_ms <= f->end_ms && m->queue_offset <= f->max_offset &&
-           (f->queue_id < 0 || f->queue_id == m->queue_id) &&
+    return m->store_ms >= f->begin_ms && m->store_ms <= f->end_ms && m->queue_offset >= f->min_offset &&
+           m->queue_offset <= f->max_offset && (f->queue_id < 0 || f->queue_id == m->queue_id) &&
            (!f->tags || tags_match(f->tags, message_property(m->properties, "TAGS"))) &&
            (!f->key || search_has_key(m, f->key, false));
 }
@@ -110,6 +110,7 @@ static int add_queue(struct scan *s, const struct route_broker *b, const struct 
     s->queues[s->count] = q;
     struct scan_queue *added = &s->queues[s->count++];
     int rc = narrow_by_time(s, added, err);
+    added->from = within(s->filter.min_offset, added->from, added->to);
     if (s->filter.max_offset < added->to)
         added->to = within(s->filter.max_offset + 1, added->from, added->to);
     return rc;

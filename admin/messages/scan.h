@@ -17,12 +17,12 @@
 /* Which messages. The texts are lent; NULL means any. */
 struct scan_filter {
     const char *topic, *broker;
-    int64_t queue_id;         /* -1: any */
-    const char *tags;         /* "a || b" */
-    const char *key;          /* one of its keys, or the id that its sender made */
-    int64_t begin_ms, end_ms; /* store times, both included */
-    int64_t max_offset;       /* It applies to each queue, and is included. */
-    struct content *content;  /* It is lent. */
+    int64_t queue_id;               /* -1: any */
+    const char *tags;               /* "a || b" */
+    const char *key;                /* one of its keys, or the id that its sender made */
+    int64_t begin_ms, end_ms;       /* store times, both included */
+    int64_t min_offset, max_offset; /* They apply to each queue, and are both included. */
+    struct content *content;        /* It is lent. */
 };
 struct scan_filter scan_everything(const char *topic);
 /* Looks at all but topic and broker. */
@@ -44,8 +44,8 @@ struct scan_queue {
     int64_t from, to;  /* still to be read, `to` excluded. The caller may narrow it */
     int64_t newest_ms; /* what is still to be read is taken to be no newer */
     uint32_t step;     /* messages that scan_backward asks for next */
-    struct scan_tally
-        tally; /* It counts what scan_backward has read, but for the message that is being visited. */
+    /* It counts what scan_backward has read, but for the message that is being visited. */
+    struct scan_tally tally;
 };
 
 struct scan {
