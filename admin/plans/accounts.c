@@ -8,8 +8,9 @@
 #include "common/json/json_put.h"
 #include "common/model/model.h"
 
-#define USER_PREFIX "User:"
-#define ROLE_PREFIX "Role:"
+#define USER_PREFIX  "User:"
+#define ROLE_PREFIX  "Role:"
+#define RULE_MEMBERS "actions, decision, policyType, resource, sourceIps"
 
 static struct str name_of(const struct step *s)
 {
@@ -246,10 +247,24 @@ const struct step_kind user_kind = {.name = "user",
 
 /* ---- rules ---- */
 
+/* Keeps a name that our brokers refuse, such as one in Chinese, as it is. RocketMQ takes it. */
+static int parse_any_resource(struct str text, struct resource *out, struct err *err)
+{
+    int rc = resource_parse(text, out, err);
+    struct str name = text, type = str_cut(&name, ':');
+    char stand_in[RESOURCE_TEXT_SIZE];
+    snprintf(stand_in, sizeof stand_in, "%.*s:x", (int)type.len, type.p);
+    if (rc == 0 || name.len == 0 || name.len > RESOURCE_NAME_MAX ||
+        resource_parse(str_of(stand_in), out, &(struct err){0}) != 0)
+        return rc;
+    out->name_len = (uint32_t)name.len;
+    return str_copy(name, out->name, sizeof out->name) ? 0 : rc;
+}
+
 static int parse_rule(const struct json *entry, struct str policy, struct rule *r, struct err *err)
 {
     int rc = policy_parse(policy, &r->policy, err);
-    rc = rc != 0 ? rc : resource_parse(json_get_str(entry, "resource"), &r->resource, err);
+    rc = rc != 0 ? rc : parse_any_resource(json_get_str(entry, "resource"), &r->resource, err);
     rc = rc != 0 ? rc : decision_parse(json_get_str(entry, "decision"), &r->allows, err);
     rc = rc != 0 ? rc : check_list(entry, "sourceIps", RULE_SOURCES_MAX, err);
     for (const struct json *word = json_first(entry, "actions"); word && rc == 0; word = word->next)
@@ -270,11 +285,8 @@ const struct rule *accounts_rule_of(const char *value, struct rule *out)
     return value && rc == 0 ? out : NULL;
 }
 
-static int set_rule_value(char **value, const struct json *entry, struct str policy, struct err *err)
+static void write_rule_value(char **value, struct rule r)
 {
-    struct rule r = {0};
-    if (parse_rule(entry, policy, &r, err) != 0)
-        return ERR_INVALID;
     char resource[RESOURCE_TEXT_SIZE], source[SOURCE_TEXT_SIZE];
     resource_text(&r.resource, resource);
     struct bld text = bld_of(VALUE_MAX_BYTES);
@@ -295,7 +307,23 @@ static int set_rule_value(char **value, const struct json *entry, struct str pol
     jw_end_array(&w);
     jw_end_object(&w);
     ENSURE(value_take(value, &text));
+}
+
+static int set_rule_value(char **value, const struct json *entry, struct str policy, struct err *err)
+{
+    struct rule r = {0};
+    if (parse_rule(entry, policy, &r, err) != 0)
+        return ERR_INVALID;
+    write_rule_value(value, r);
     return 0;
+}
+
+static void add_rule_field(struct share_names *fields, const struct rule *r)
+{
+    char prefix[sizeof FIELD_RULE "Default:"], text[RESOURCE_TEXT_SIZE];
+    snprintf(prefix, sizeof prefix, FIELD_RULE "%s:", policy_name(r->policy));
+    resource_text(&r->resource, text);
+    share_names_add(fields, prefix, str_of(text));
 }
 
 static int name_rule(struct share_names *fields, struct str policy, struct str resource, struct err *err)
@@ -303,16 +331,13 @@ static int name_rule(struct share_names *fields, struct str policy, struct str r
     struct rule r;
     if (policy_parse(policy, &r.policy, err) != 0 || resource_parse(resource, &r.resource, err) != 0)
         return ERR_INVALID;
-    char prefix[sizeof FIELD_RULE "Default:"], text[RESOURCE_TEXT_SIZE];
-    snprintf(prefix, sizeof prefix, FIELD_RULE "%s:", policy_name(r.policy));
-    resource_text(&r.resource, text);
-    share_names_add(fields, prefix, str_of(text));
+    add_rule_field(fields, &r);
     return 0;
 }
 
 static int name_step(struct step *s, const struct json *rule, struct err *err)
 {
-    if (check_members(rule, "rule", "actions, decision, policyType, resource, sourceIps", err) != 0)
+    if (check_members(rule, "rule", RULE_MEMBERS, err) != 0)
         return ERR_INVALID;
     return name_rule(&s->named, json_get_str(rule, "policyType"), json_get_str(rule, "resource"), err);
 }
@@ -595,6 +620,47 @@ static int name_deletion(struct step *s, const struct json *rule, struct err *er
     return 0;
 }
 
+static bool have_same_sources(const struct rule *a, const struct rule *b)
+{
+    return a->source_count == b->source_count &&
+           memcmp(a->sources, b->sources, a->source_count * sizeof a->sources[0]) == 0;
+}
+
+/* A subject has one rule for each resource. To replace it could drop a right or a ban that nobody has named. */
+static int keep_present_actions(struct plan *p, struct step *s, struct rule *r, struct err *err)
+{
+    bool bans_everywhere = !r->allows && r->source_count == 0;
+    if (bans_everywhere && r->actions == ACTIONS_ALL)
+        return 0;
+    struct rule present;
+    int rc = read_rules(p, s, 1, err);
+    if (rc == 0 && accounts_rule_of(s->now, &present)) {
+        bool has_same_sources = have_same_sources(r, &present);
+        if (has_same_sources && r->allows == present.allows)
+            r->actions |= present.actions;
+        else if (present.actions & ~r->actions || !(has_same_sources || bans_everywhere))
+            rc = err_set(
+                err, ERR_INVALID,
+                "nothing was changed: %s can have one rule for a resource, and has %s; revoke it first",
+                s->subject, s->now);
+    }
+    value_set(&s->now, NULL);
+    return rc;
+}
+
+/* It leaves the resource's name to the broker. */
+static int set_direct_rule(struct plan *p, struct step *s, const struct json *rule, struct err *err)
+{
+    struct rule r = {0};
+    if (check_members(rule, "rule", RULE_MEMBERS, err) != 0 ||
+        parse_rule(rule, json_get_str(rule, "policyType"), &r, err) != 0)
+        return ERR_INVALID;
+    add_rule_field(&s->named, &r);
+    int rc = json_get_bool(p->args, "adds", false) ? keep_present_actions(p, s, &r, err) : 0;
+    write_rule_value(&s->after, r);
+    return rc;
+}
+
 int preview_direct_rules(struct plan *p, struct err *err)
 {
     ENSURE(p->context.target);
@@ -605,7 +671,7 @@ int preview_direct_rules(struct plan *p, struct err *err)
             break;
         struct step *s = &p->steps[p->count - 1];
         if (json_get(rule, "decision"))
-            rc = accounts_set_rule(s, rule, err);
+            rc = set_direct_rule(p, s, rule, err);
         else if (json_get(rule, "resource"))
             rc = name_deletion(s, rule, err);
         else

@@ -20,7 +20,8 @@ plan_preview preview_create_user, preview_change_user;
 plan_preview preview_delete_user; /* user */
 plan_preview preview_set_rule;    /* subject, rule */
 plan_preview preview_delete_rule; /* subject, and a rule of which only policyType and resource count */
-/* subject, rules [updates]. A rule without a decision is deleted, and {} deletes all. */
+/* subject, rules [updates] [adds]. A rule without a decision is deleted, and {} deletes all. With adds, a rule keeps
+ * the actions of the present one for its resource. If one rule cannot say both, the change is refused. */
 plan_preview preview_direct_rules;
 
 /* Sets `after` to `before` with these settings, which may be NULL. An empty password leaves the present one. */

@@ -68,7 +68,7 @@ void help_daily(const struct admin_subject *const *subjects)
 {
     const char *daily =
         "topicsList topicDescribe topicCreate produce tail groupList groupLag groupReset dlqResend "
-        "userCreate profileUse doctor";
+        "userAllow profileUse doctor";
     printf("usage: mqadmin <subcommand> [NAME] [options]\n\n");
     for (struct str item; admin_next_item(&daily, " ", &item);) {
         char name[LOOKUP_NAME_SIZE];

@@ -211,6 +211,38 @@ def users_keep_what_is_not_named(root):
     assert [row["username"] for row in user.value("user list")] == ["admin"]
 
 
+def rules_add_up_and_none_is_dropped_unasked(root):
+    closed_cluster(root, "ab")
+    user = ShellUser(root, NAMESRV_ADDR=NAMESRV, LEDGERMQ_ACCESS_KEY_FILE=write_key(f"{root}/key", ADMIN))
+    user.admin("user create shop --password the-first-secret")
+
+    def rules():
+        rows = [f"{row['resource']} {row['decision']} {','.join(row['actions'] + row.get('sourceIps', []))}"
+                for row in user.value("user describe shop")["rules"]]
+        assert all(rows.count(row) == 2 for row in rows), rows
+        return set(rows)
+
+    user.admin("user allow shop --topic T --actions Pub")
+    assert "shop is allowed Pub,Sub on Topic:T" in user.admin("user allow shop --topic T --group G --actions Sub")
+    user.admin("user allow shop --resources 'Cluster:*' --actions Get --sourceIp 10.0.0.0/8")
+    user.admin("user deny shop --topic Secret")
+    before = {"Topic:T Allow Pub,Sub", "Group:G Allow Sub", "Cluster:* Allow Get,10.0.0.0/8", "Topic:Secret Deny All"}
+    assert rules() == before
+    for line, cause in (("deny shop -t New,T -a Pub", "revoke it first"), ("allow shop -t Secret -a Pub", "revoke it first"),
+                        ("allow shop -r Cluster:* -a Get", "revoke it first"), ("allow shop -a Pub", "--topic"),
+                        ("allow shpo -t T -a Pub", "has the user"), ("allow shop -t T -a Read", "Pub, Sub"),
+                        ("revoke shop", "--all"), ("revoke shop --all -t T", "--all"), ("revoke shop -t ''", "empty"),
+                        ("revoke shop -t Typo", "Topic:Typo"), ("revoke shpo --all", "has the user")):
+        assert cause in user.admin(f"user {line}", 1), line
+    user.admin("user revoke shop --topic T --dry-run")
+    assert rules() == before
+    user.admin("user deny shop --topic T --actions Pub,Sub")
+    user.admin("user revoke shop --topic Secret --resources 'Cluster:*'")
+    assert rules() == {"Topic:T Deny Pub,Sub", "Group:G Allow Sub"}
+    user.admin("user revoke shop --all")
+    assert not rules()
+
+
 @long_case
 def without_an_address_only_a_development_broker_is_used(root):
     user, nameserver = ShellUser(root), Daemon(root, "mqnamesrv", 9876, kvConfigPath=f"{root}/kv.json").start()
@@ -227,5 +259,5 @@ if __name__ == "__main__":
     TESTS = (the_page_works, each_broker_group_keeps_what_is_not_named, wrong_input_changes_nothing, deletions_are_judged,
              an_interrupted_creation_is_finished, a_reset_takes_all_topics_and_can_be_undone,
              a_group_that_is_down_follows, one_of_several_clusters_must_be_named, users_keep_what_is_not_named,
-             without_an_address_only_a_development_broker_is_used)
+             rules_add_up_and_none_is_dropped_unasked, without_an_address_only_a_development_broker_is_used)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

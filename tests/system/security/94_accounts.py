@@ -111,6 +111,8 @@ def verbs_at_two_groups(root):
     assert "-r is empty" in admin("deleteAcl", *CLUSTER, "-s", "User:bob", "-r", "", want=1)
     # The broker judges this name, because RocketMQ takes it.
     assert " answered " in admin("deleteAcl", *CLUSTER, "-s", "User:bob", "-r", "Topic:订单", want=1)
+    chinese = "createAcl", *CLUSTER, "-s", "User:bob", "-r", "Topic:订单*", "-a", "Pub", "-d", "Allow"
+    assert " answered " in admin(*chinese, want=1) and '"resource":"Topic:订单*"' in admin(*chinese, "--dry-run")
     admin("deleteAcl", *CLUSTER, "-s", "User:bob", "-r", "Topic:a,Topic:c")
     assert [r["resource"] for r in value("getAcl", *at(other), "-s", "User:bob")] == ["Topic:b"]
     assert admin("listAcl", *at(other), "-r", "Group:").split()[7:13] == ["Role:pay", "Custom", "Group:pay", "Pub,Sub", "10.0.0.0/8,::1", "Allow"]

@@ -39,7 +39,8 @@ static void report_change(struct admin *a, const struct plan *p, const char *add
 
 int accounts_run(struct admin *a, struct planning *change, struct err *err)
 {
-    change->report = report_change;
+    if (!change->report)
+        change->report = report_change;
     int rc = planning_run_direct(a, change, err);
     planning_release(change);
     return rc;

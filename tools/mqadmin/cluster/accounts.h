@@ -21,7 +21,7 @@ int accounts_load(struct admin *a, const struct route_broker *b, struct remoting
 /* The same for a user. It is an error that there is none, or that a password that is wanted does not come. */
 int accounts_load_user(struct admin *a, const struct route_broker *b, struct str name, bool with_password,
                        struct json_doc **doc, struct err *err) MUSTCHECK;
-/* Runs and releases a change of users or rules. Its lines have the brokers' remarks. */
+/* Runs and releases a change of users or rules. Without a `report`, its lines have the brokers' remarks. */
 int accounts_run(struct admin *a, struct planning *change, struct err *err) MUSTCHECK;
 
 /* ERR_INVALID when the option is given, but as an empty list. An unset variable in a script must not widen a rule to

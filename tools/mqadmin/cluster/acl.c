@@ -7,31 +7,42 @@
 
 /* ---- changing rules ---- */
 
-/* Without -r there is one empty rule, which stands for all. deleteAcl has no options for a rule's contents. */
-static int change_rules(struct admin *a, bool updates, struct err *err)
+/* Without resources there is one empty rule, which stands for all. */
+int acl_run(struct admin *a, const struct acl_change *change, struct err *err)
 {
     if (accounts_refuse_empty(a, 'r', err) != 0 || accounts_refuse_empty(a, 'i', err) != 0)
         return err->code;
-    struct planning c = {.runner.preview = preview_direct_rules};
+    struct planning c = {.runner.preview = preview_direct_rules, .report = change->report};
     struct jw *w = &c.args.w;
     planning_begin(&c.args);
-    planning_put(a, &c.args, "subject", 's');
-    jw_put_bool(w, "updates", updates);
+    jw_put_cstr(w, "subject", change->subject);
+    jw_put_bool(w, "updates", change->updates);
+    jw_put_bool(w, "adds", change->adds);
     jw_put_array(w, "rules");
-    const char *resources = admin_has(a, 'r') ? admin_value(a, 'r') : "";
+    const char *resources = change->resources ? change->resources : "";
     for (struct str resource; admin_next_item(&resources, ", ", &resource);) {
         jw_object(w);
         jw_put_str(w, "resource", resource);
         planning_put(a, &c.args, "policyType", 'p');
-        planning_put(a, &c.args, "decision", 'd');
+        if (change->decision)
+            jw_put_cstr(w, "decision", change->decision);
         accounts_put_list_option(w, "actions", admin_value(a, 'a'));
         accounts_put_list_option(w, "sourceIps", admin_value(a, 'i'));
         jw_end_object(w);
     }
-    if (!admin_has(a, 'r'))
+    if (!change->resources)
         jw_raw(w, STR("{}"));
     jw_end_array(w);
     return accounts_run(a, &c, err);
+}
+
+static int change_rules(struct admin *a, bool updates, struct err *err)
+{
+    struct acl_change change = {.subject = admin_value(a, 's'),
+                                .resources = admin_value(a, 'r'),
+                                .decision = admin_value(a, 'd'),
+                                .updates = updates};
+    return acl_run(a, &change, err);
 }
 
 static int create_acl(struct admin *a, struct err *err)
@@ -56,14 +67,11 @@ static int delete_acl(struct admin *a, struct err *err)
     TARGET_OPTIONS, {'s', "subject", OPT_REQUIRED, "User:NAME or Role:NAME"}, \
         {'p', "policyType", OPT_VALUE,                                        \
          "Custom, or Default for rules that count where no Custom one does (Custom)"}
-#define RULE_OPTIONS                                                            \
-    SUBJECT_OPTIONS,                                                            \
-        {'r', "resources", OPT_REQUIRED | LIST_COMMAS,                          \
-         "such as Topic:orders,Group:billing*,Cluster:*; a rule for each"},     \
-        {'a', "actions", OPT_REQUIRED | LIST_COMMAS,                            \
-         "some of Pub,Sub,Create,Update,Delete,Get,List; or All"},              \
-        {'i', "sourceIp", OPT_VALUE | LIST_COMMAS,                              \
-         "only from these addresses or ranges, such as 10.1.0.0/16,::1 (all)"}, \
+#define RULE_OPTIONS                                                                   \
+    SUBJECT_OPTIONS,                                                                   \
+        {'r', "resources", OPT_REQUIRED | LIST_COMMAS,                                 \
+         "such as Topic:orders,Group:billing*,Cluster:*; a rule for each"},            \
+        {'a', "actions", OPT_REQUIRED | LIST_COMMAS, ACTIONS_MEANING}, SOURCES_OPTION, \
         {'d', "decision", OPT_REQUIRED, "Allow or Deny"}
 
 static const struct admin_verb create_acl_verb = {

@@ -69,3 +69,18 @@ class UserAlter(access.SetPassword):
 
 class UserDelete(access.DeleteUser):
     command, suits_old_release = "mqadmin userDelete {user}", False
+
+
+class UserAllow(access.AllowAll):
+    command, suits_old_release = "mqadmin userAllow {user} --topic * --group * --actions Pub,Sub", False
+
+
+class UserDeny(access.DenyTopic):
+    command = "mqadmin userDeny {user} --topic {topic} --actions Pub,Sub"
+
+    def is_possible(self, state):
+        return super().is_possible(state) and self.on == "all"
+
+
+class UserRevoke(access.DeleteRules):
+    command, suits_old_release = "mqadmin userRevoke {user} --all", False
