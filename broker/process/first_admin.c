@@ -268,15 +268,12 @@ int first_admin_new(const struct front *f, struct worker *worker, struct first_a
 
 void first_admin_stop(struct first_admin *a)
 {
-    if (!a)
-        return;
     a->worker = NULL;
     timer_release(&a->timer);
 }
 
 void first_admin_free(struct first_admin *a)
 {
-    if (a)
-        explicit_bzero(a, sizeof *a);
+    explicit_bzero(a, sizeof *a);
     free(a);
 }

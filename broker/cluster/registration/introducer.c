@@ -511,8 +511,6 @@ struct introducer *introducer_new(const struct front *f, struct gather *gather,
 
 void introducer_free(struct introducer *in)
 {
-    if (!in)
-        return;
     hang_up(in);
     timer_release(&in->next);
     json_free(in->route);

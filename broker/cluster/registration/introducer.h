@@ -27,7 +27,7 @@ struct reader_tracker;
 struct introducer *introducer_new(const struct front *f, struct gather *gather,
                                   struct reader_tracker *reader_tracker, const struct registrar *registrar,
                                   const struct routing *routing);
-/* Before the registrar goes. NULL is allowed. */
+/* Before the registrar goes. */
 void introducer_free(struct introducer *in);
 /* Role, topics or the known brokers have changed. */
 void introducer_poke(struct introducer *in);

@@ -134,8 +134,6 @@ struct str routing_group_of_replica(const struct routing *r, uint32_t index)
 
 void routing_stop(struct routing *r)
 {
-    if (!r)
-        return;
     greeter_stop(&r->greeter);
     contacts_stop(&r->desk.contacts);
     while (r->desk.door_count > 0)
@@ -144,8 +142,6 @@ void routing_stop(struct routing *r)
 
 void routing_free(struct routing *r)
 {
-    if (!r)
-        return;
     r->first->next = NULL;
     batches_release(&r->desk.batches);
     routing_release_lists(&r->desk);

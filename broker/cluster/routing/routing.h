@@ -27,7 +27,7 @@ struct routing_opts {
 struct routing *routing_new(const struct routing_opts *opts);
 /* Open the ports of routeListeners. Errors: those of listener_open. */
 int routing_listen(struct routing *r, const struct conn_limits *limits, struct err *err) MUSTCHECK;
-/* Before modules_stop. NULL is allowed, as in the next. */
+/* Before modules_stop. */
 void routing_stop(struct routing *r);
 /* When transport and worker have called back for the last time. */
 void routing_free(struct routing *r);

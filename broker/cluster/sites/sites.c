@@ -22,7 +22,7 @@ struct sites *sites_new(const struct front *f)
 
 void sites_on_changed(struct sites *s)
 {
-    if (s && !s->stream.stopped)
+    if (!s->stream.stopped)
         log_feed_wake(&s->feed);
 }
 
@@ -33,8 +33,6 @@ void sites_on_fetch(struct sites *s, uint64_t ticket, const struct dl_fetch *fet
 
 void sites_stop(struct sites *s)
 {
-    if (!s)
-        return;
     s->stream.stopped = true;
     timer_release(&s->feed.tick);
     if (s->stream.worker)
@@ -43,7 +41,6 @@ void sites_stop(struct sites *s)
 
 void sites_free(struct sites *s)
 {
-    if (s)
-        log_feed_release(&s->feed);
+    log_feed_release(&s->feed);
     free(s);
 }

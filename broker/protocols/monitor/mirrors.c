@@ -172,8 +172,6 @@ struct mirrors *mirrors_new(const struct front *f, struct disk_space_watch *disk
 
 void mirrors_stop(struct mirrors *m)
 {
-    if (!m)
-        return;
     m->worker = NULL;
     timer_release(&m->pause);
     pieces_stop(m->f->pieces, &m->work);
@@ -181,8 +179,6 @@ void mirrors_stop(struct mirrors *m)
 
 void mirrors_free(struct mirrors *m)
 {
-    if (!m)
-        return;
     if (m->file) /* the next start writes over it */
         fclose(m->file);
     mirror_text_release(&m->text);

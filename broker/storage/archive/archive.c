@@ -376,8 +376,6 @@ int archive_open(struct front *f, struct retention *retention, const char *group
 
 void archive_stop(struct archive *archive)
 {
-    if (!archive)
-        return;
     struct archive_context *a = &archive->context;
     object_store_cancel(archive->store);
     worker_free(a->builders);
@@ -393,8 +391,6 @@ void archive_stop(struct archive *archive)
 
 void archive_free(struct archive *archive)
 {
-    if (!archive)
-        return;
     timer_release(&archive->context.look);
     cleaner_free(archive->cleaner);
     snapshots_free(archive->snapshots);

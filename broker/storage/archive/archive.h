@@ -27,11 +27,12 @@ int archive_open(struct front *f, struct retention *retention, const char *group
                  struct archive **out, struct err *err) MUSTCHECK;
 /* Call it for each entry that is applied. The entry is lent. */
 void archive_on_apply(struct archive *archive, const struct dl_entry *e);
-/* Call it before the front stops. It waits for its threads. NULL is allowed, here and below. */
+/* Call it before the front stops. It waits for its threads. */
 void archive_stop(struct archive *archive);
 /* Call it after modules_free, and before the state is closed. */
 void archive_free(struct archive *archive);
 
+/* `archive` may be NULL. */
 void archive_print_metrics(const struct archive *archive, const char *labels, struct bld *out);
 /* Returns true while no log may be deleted, because the store is unchecked or under repair. */
 bool archive_holds_log(const struct archive *archive);
