@@ -20,8 +20,6 @@ struct reset *reset_new(const struct front *f, const struct resetting *resetting
     struct reset *r = mem_new(1, sizeof *r);
     r->f = f;
     r->resetting = resetting;
-    r->pushes = resetting->pushes;
-    r->guard = resetting->guard;
     return r;
 }
 
@@ -61,11 +59,6 @@ int reset_add(struct reset *r, const struct topic *t, uint32_t queue_id, int64_t
     *q = (struct reset_queue){.topic_uid = t->uid, .queue_id = queue_id, .after = after};
     memcpy(q->topic, t->name, t->name_len);
     return 0;
-}
-
-void reset_write_table(const struct reset *r, struct jw *w)
-{
-    reset_notice_write_table(r, w);
 }
 
 /* ---- the entry ---- */

@@ -11,17 +11,6 @@
 
 #include "broker/messaging/consume/reset_plan.h"
 
-/* The module that moves offsets for operators. */
-struct resetting {
-    const struct front *f;
-    struct reset_notices *reset_notices;
-    struct gather *gather;
-    const struct remote_members *remote_members;
-    const struct group_progress *group_progress;
-    struct pushes *pushes;
-    struct guard *guard;
-};
-
 /* Ends with reset_start or reset_free. */
 struct reset *reset_new(const struct front *f, const struct resetting *resetting);
 void reset_free(struct reset *r);
@@ -30,7 +19,5 @@ int reset_add(struct reset *r, const struct topic *t, uint32_t queue_id, int64_t
               struct err *err) MUSTCHECK;
 /* Do it and answer the request, now or later. */
 void reset_start(struct reset *r, const struct request *req);
-/* A write_answer: RocketMQ's ResetOffsetBody. */
-void reset_write_table(const struct reset *r, struct jw *w);
 
 #endif

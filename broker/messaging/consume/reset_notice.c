@@ -159,7 +159,7 @@ static void tell_members(const struct reset *r, struct clients *table, const str
         if (table == r->remote)
             remote_members_tell(r->f, str_of(r->group), c, &out, offsets);
         else
-            push_oneway(r->pushes, &c->handle, &out, offsets);
+            push_oneway(r->resetting->pushes, &c->handle, &out, offsets);
     }
     walk_end(&walk);
     buf_unref(body);
@@ -185,7 +185,7 @@ static void push_to_table(const struct reset *r, struct clients *table, uint32_t
         for (; to < r->count && r->queues[to].topic_uid == r->queues[from].topic_uid; to++) {
             struct offset_name name = name_of(r, &r->queues[to]);
             if (told != 0)
-                guard_on_told(r->guard, &name);
+                guard_on_told(r->resetting->guard, &name);
         }
         for (uint32_t family = FAMILY_JAVA; family < FAMILY_ALL; family <<= 1)
             if (told & family)
@@ -211,8 +211,9 @@ static void push_offsets(const struct reset *r, uint32_t families)
 static enum reset_progress progress_of(const struct followed_reset *n, uint32_t i)
 {
     struct offset_name name = name_of(&n->reset, &n->reset.queues[i]);
-    return has_new_offset(&n->reset, &n->reset.queues[i]) ? guard_progress(n->reset.guard, &name, n->entry)
-                                                          : RESET_STARTED;
+    return has_new_offset(&n->reset, &n->reset.queues[i])
+               ? guard_progress(n->reset.resetting->guard, &name, n->entry)
+               : RESET_STARTED;
 }
 
 static bool needs_request(const struct followed_reset *n, uint32_t i, enum client_family family)
@@ -220,7 +221,8 @@ static bool needs_request(const struct followed_reset *n, uint32_t i, enum clien
     if (family == FAMILY_JAVA)
         return progress_of(n, i) == RESET_UNNOTICED;
     struct offset_name name = name_of(&n->reset, &n->reset.queues[i]);
-    return progress_of(n, i) != RESET_STARTED || guard_holds_skipped(n->reset.guard, &name, n->entry);
+    return progress_of(n, i) != RESET_STARTED ||
+           guard_holds_skipped(n->reset.resetting->guard, &name, n->entry);
 }
 
 /* Sends one family request 220 for the queues on which the redirection has not worked. */

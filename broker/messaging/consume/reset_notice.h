@@ -31,7 +31,7 @@ void reset_notices_free(struct reset_notices *notices);
  * leaves NULL there. */
 void reset_notices_add(struct reset_notices *notices, struct reset *r, dl_index_t entry);
 
-/* Writes RocketMQ's ResetOffsetBody. */
+/* A write_answer: writes RocketMQ's ResetOffsetBody. */
 void reset_notice_write_table(const struct reset *r, struct jw *w);
 
 #endif

@@ -10,6 +10,17 @@
 #define OFFSET_NONE    (-1) /* never committed */
 #define OFFSET_BY_TIME (-2) /* to be found by reset.time_ms */
 
+/* The module that moves offsets for operators. */
+struct resetting {
+    const struct front *f;
+    struct reset_notices *reset_notices;
+    struct gather *gather;
+    const struct remote_members *remote_members;
+    const struct group_progress *group_progress;
+    struct pushes *pushes;
+    struct guard *guard;
+};
+
 struct reset_queue {
     char topic[TOPIC_NAME_MAX + 1];
     uint32_t topic_uid, queue_id;
@@ -21,8 +32,6 @@ struct reset_queue {
 struct reset {
     const struct front *f;
     const struct resetting *resetting;
-    struct pushes *pushes;
-    struct guard *guard;
     char group[GROUP_NAME_MAX + 1];
     int64_t time_ms; /* go on with the first message stored then or later; negative: at the end */
     bool only_back;  /* no message is skipped: a lower offset stays; none: the queue's beginning */

@@ -113,8 +113,3 @@ struct stuck *stuck_new(const struct front *f, const struct group_progress *grou
     s->work = (struct piecework){.next = next_piece, .drop = end_round, .arg = s};
     return s;
 }
-
-void stuck_free(struct stuck *s)
-{
-    free(s);
-}

@@ -11,8 +11,8 @@
 
 struct group_progress;
 
+/* Release it with free(), after pieces_release. */
 struct stuck *stuck_new(const struct front *f, const struct group_progress *group_progress);
-void stuck_free(struct stuck *s); /* after pieces_release */
 
 /* Once a second: begins a round when one is due. */
 void stuck_look(struct stuck *s);

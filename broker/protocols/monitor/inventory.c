@@ -27,7 +27,6 @@
 struct inventory {
     struct sheet sheet;
     const struct front *f;
-    struct flows *flows;
     struct lite *lite;
     const struct group_progress *group_progress;
     char labels[GROUP_LABELS_MAX];
@@ -68,7 +67,7 @@ static struct walk *ended(struct walk *w)
 
 static void catch_up(struct inventory *v)
 {
-    if (!flows_catch_up(v->flows))
+    if (!flows_catch_up(v->sheet.flows))
         v->next = next_topics;
 }
 
@@ -323,7 +322,6 @@ struct inventory *inventory_new(const struct front *f, struct flows *flows, stru
                               .series = series,
                               .now_ms = clock_wall_ms()};
     v->f = f;
-    v->flows = flows;
     v->lite = lite;
     v->group_progress = group_progress;
     v->next = catch_up;

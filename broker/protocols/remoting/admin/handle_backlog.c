@@ -22,11 +22,6 @@ static const char *const actions[] = {"start", "pause", "resume", "fold", "cance
 static const char *const drain_phases[] = {"running", "paused", "folding", "folded", "cancelled"};
 static const char *const resize_phases[] = {"announced", "switched", "fenced", "done"};
 
-static void put_text(struct jw *w, const char *key, const char *text)
-{
-    jw_put_cstr(w, key, text);
-}
-
 static void put_number(struct jw *w, const char *key, uint64_t number)
 {
     jw_put_i64(w, key, (int64_t)number);
@@ -68,13 +63,13 @@ static void write_queues(struct jw *w, const struct state *s, const struct drain
 static void write_drain(struct jw *w, const struct admin_handlers *handlers, const struct drain *d)
 {
     jw_object(w);
-    put_text(w, "source", d->source->name);
-    put_text(w, "target", d->target);
-    put_text(w, "group", d->group);
-    put_text(w, "readers", d->readers);
-    put_text(w, "key", d->key);
-    put_text(w, "phase", drain_phases[d->phase]);
-    put_text(w, "trouble", drainer_trouble(handlers->drainer, d));
+    jw_put_cstr(w, "source", d->source->name);
+    jw_put_cstr(w, "target", d->target);
+    jw_put_cstr(w, "group", d->group);
+    jw_put_cstr(w, "readers", d->readers);
+    jw_put_cstr(w, "key", d->key);
+    jw_put_cstr(w, "phase", drain_phases[d->phase]);
+    jw_put_cstr(w, "trouble", drainer_trouble(handlers->drainer, d));
     put_number(w, "targetQueues", d->width);
     put_number(w, "rate", d->rate);
     put_number(w, "startedMs", d->started_ms);

@@ -9,6 +9,7 @@
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/consume/gather.h"
 #include "broker/messaging/consume/reset.h"
+#include "broker/messaging/consume/reset_notice.h"
 #include "broker/messaging/consume/retired.h"
 #include "broker/messaging/lite/lite.h"
 #include "broker/pipeline/clients/clients.h"
@@ -205,7 +206,7 @@ static void start(const struct admin_handlers *handlers, struct request *req, co
 void handle_reset(struct request *req)
 {
     const struct admin_handlers *handlers = req->user;
-    start(handlers, req, "group", reset_write_table);
+    start(handlers, req, "group", reset_notice_write_table);
 }
 
 void handle_clone(struct request *req)
