@@ -54,15 +54,10 @@ static void apply_command(struct state *s, struct entry *e, const struct command
     protobuf_c_message_free_unpacked(msg, NULL);
 }
 
-static bool is_send(uint32_t kind)
-{
-    return command_has_only_messages(kind) || kind == CMD_MESSAGE_LATER || kind == CMD_HALF_PUT;
-}
-
 static void apply_entry(struct state *s, struct entry *e)
 {
     if (migration_is_uncommitted(&s->migration) &&
-        is_send(e->kind)) { /* It was proposed just behind `begin`. */
+        command_is_send(e->kind)) { /* It was proposed just behind `begin`. */
         refuse(s, RC_SERVICE_NOT_AVAILABLE, "this broker group is on standby: a migration has begun");
         return;
     }

@@ -95,6 +95,12 @@ struct dl_transport_hooks {
  * ERR_BUSY, or ERR_TOO_LARGE (its answer does not fit into a frame). */
 typedef void (*dl_relay_fn)(void *arg, int err, const uint8_t *frame, uint32_t len);
 
+/* A dl_relay_fn for a caller that does not need the outcome. */
+static inline void dl_ignore_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
+{
+    (void)arg, (void)err, (void)frame, (void)len;
+}
+
 struct dl_transport {
     void *impl;
     /* Send a message, and the records in `slices` with it; the transport takes references of its own. When the peer

@@ -100,12 +100,6 @@ void report_write(const struct front *f, struct replica_drain *replica_drain, co
     jw_end_object(&w);
 }
 
-static const struct json *first_of(const struct json *object, const char *key)
-{
-    const struct json *list = json_get(object, key);
-    return list ? list->first : NULL;
-}
-
 int report_read(struct str text, struct report *report, struct err *err)
 {
     struct json_doc *doc;
@@ -124,10 +118,10 @@ int report_read(struct str text, struct report *report, struct err *err)
                               .drained = json_get_bool(root, "drained", false),
                               .queues = json_get(root, "queues"),
                               .mapping = json_get(root, "mapping"),
-                              .names = first_of(root, "names"),
-                              .others = first_of(root, "others"),
-                              .standbys = first_of(root, "standbys"),
-                              .members = first_of(root, "members")};
+                              .names = json_first(root, "names"),
+                              .others = json_first(root, "others"),
+                              .standbys = json_first(root, "standbys"),
+                              .members = json_first(root, "members")};
     rc = card_read(json_get(root, "card"), &report->card, err);
     if (rc != 0)
         json_free(doc);

@@ -14,7 +14,8 @@
 
 struct group_progress;
 
-/* Returns this replica's lease time. Followers call it after applying entries, to be right when they are elected. */
+/* Returns this replica's lease time, with which a lease's visible_ms is compared. Followers call it after applying
+ * entries, to be right when they are elected. */
 uint64_t pop_progress_time(const struct front *f);
 /* Sets the POP members and `in_flight` of the place, whose queue id and offset must be set. Returns false and changes
  * nothing if the group does not consume the queue by POP. */

@@ -6,6 +6,7 @@
 
 #include "broker/messaging/consume/failures.h"
 #include "broker/messaging/consume/harvest.h"
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/message/retry.h"
 #include "broker/pipeline/request/gate.h"
@@ -101,7 +102,7 @@ static bool is_renewed(const struct dead_letter *letter)
           : NULL;
     return claims_have_renewal(&d->claims, end->queue_id, end->offset) ||
            (lease && lease->offset == end->offset &&
-            !state_lease_is_due(lease, steps_lease_time(d->pops->f)));
+            !state_lease_is_due(lease, pop_progress_time(d->pops->f)));
 }
 
 static void read_message(void *arg, int err);

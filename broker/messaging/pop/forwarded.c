@@ -12,11 +12,6 @@
 
 #define LEADER_WAIT_MS 3000u /* It limits how long the leader may take for one request. */
 
-static void ignore_response(void *arg, int err, const uint8_t *frame, uint32_t len)
-{
-    (void)arg, (void)err, (void)frame, (void)len;
-}
-
 /* Returns false if the leader cannot be reached. */
 static bool tell_leader(const struct pending *p, const struct remoting_out *out)
 {
@@ -32,7 +27,7 @@ static bool tell_leader(const struct pending *p, const struct remoting_out *out)
                              .left_ms = LEADER_WAIT_MS,
                              .frame = buf_str(frame)};
     int rc = f->transport->relay(f->transport->impl, role->leader, &relay, 2 * LEADER_WAIT_MS,
-                                 ignore_response, NULL);
+                                 dl_ignore_answer, NULL);
     buf_unref(frame);
     return rc == 0;
 }

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/retired.h"
 #include "broker/messaging/pop/delivery.h"
 #include "broker/messaging/pop/policy.h"
@@ -87,7 +88,7 @@ static struct pop *take_waiting(struct dispatcher *d)
 {
     uint64_t idle[IDLE_SLOTS] = {0};       /* keys that have found nothing, by queue id */
     uint32_t classes = waiting_classes(d); /* those that may still find something */
-    d->checked_ms = steps_lease_time(d->pops->f);
+    d->checked_ms = pop_progress_time(d->pops->f);
     for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop && classes; pop = next) {
         next = TAILQ_NEXT(pop, link);
         uint32_t class_bit = 1u << pop_class(pop);
@@ -114,7 +115,7 @@ static void await_expiry(struct dispatcher *d)
 {
     const struct front *f = d->pops->f;
     const struct topic *t = dispatcher_topic(d);
-    uint64_t now_ms = steps_lease_time(f), wake_ms = d->checked_ms + POP_RECHECK_MS;
+    uint64_t now_ms = pop_progress_time(f), wake_ms = d->checked_ms + POP_RECHECK_MS;
     uint32_t count = t ? retired_queues_to_pop(f->state, d->group, t) : 0;
     for (uint32_t id = 0; id < count; id++) {
         uint64_t due_ms = state_lease_next_due_ms(state_lease_queue(f->state, d->group, t, id));
@@ -185,7 +186,7 @@ static void serve_pop(struct pop *pop)
         d->is_building = true;
         follow_topic_order(pop);
         round_start(pop, goes_by_priority(pop), on_round_built);
-    } else if (view_has_work(pop, dispatcher_topic(d), steps_lease_time(f))) {
+    } else if (view_has_work(pop, dispatcher_topic(d), pop_progress_time(f))) {
         dispatcher_answer(pop, (struct pop_result){.status = POP_FOUND});
     } else {
         dispatcher_park(pop);

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/pop/steps.h"
 #include "broker/state/base/attempt_id.h"
 #include "common/base/clock.h"
@@ -18,7 +19,7 @@ static uint32_t list_lost(const struct pop *pop, const struct view *view,
                           const struct lease *lost[POP_BULK_MAX])
 {
     uint32_t listed = state_leases_of_attempt(view->leases, pop->attempt_id, lost, POP_BULK_MAX), count = 0;
-    uint64_t now_ms = listed > 0 ? steps_lease_time(pop->dispatcher->pops->f) : 0;
+    uint64_t now_ms = listed > 0 ? pop_progress_time(pop->dispatcher->pops->f) : 0;
     for (uint32_t i = 0; i < listed; i++)
         if (lost[i]->visible_ms > now_ms && lost[i]->offset >= view->min &&
             !is_claimed(pop, view->queue_id, lost[i]))

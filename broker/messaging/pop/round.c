@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/rewind.h"
 #include "broker/messaging/consume/young.h"
 #include "broker/messaging/pop/builder.h"
@@ -153,7 +154,7 @@ static void find_due(struct builder *b, const struct view *view)
     const struct pop *pop = b->round.pop;
     const struct lease *due[POP_BULK_MAX];
     uint32_t max = MAX(pop->count_max, POP_MESSAGES_MAX);
-    uint32_t count = view->leases ? view_due(pop, view, steps_lease_time(b->f), due, max) : 0;
+    uint32_t count = view->leases ? view_due(pop, view, pop_progress_time(b->f), due, max) : 0;
     for (uint32_t i = 0; i < count; i++) {
         if (due[i]->attempt >= pop->max_attempts)
             dead_letter_exhausted(b->d, b->queue_id, due[i]);
@@ -169,7 +170,7 @@ static void search_due(struct builder *b, const struct topic *t)
 {
     b->is_searching = true;
     b->lease_count = b->leases_read = 0;
-    uint64_t *from = search_offset(b), now_ms = steps_lease_time(b->f);
+    uint64_t *from = search_offset(b), now_ms = pop_progress_time(b->f);
     if (!from)
         return;
     struct view view = view_of(b->round.pop, t, b->queue_id);
@@ -387,7 +388,7 @@ static bool advance(struct builder *b)
 static uint64_t count_remaining(const struct builder *b, const struct topic *t)
 {
     const struct pop *pop = b->round.pop;
-    uint64_t remaining = 0, now_ms = steps_lease_time(b->f);
+    uint64_t remaining = 0, now_ms = pop_progress_time(b->f);
     for (uint32_t i = 0; i < b->queues.count; i++) {
         const struct lease *due;
         struct view view = view_of(pop, t, queue_list_at(b->queues, i));

@@ -1,6 +1,7 @@
 /* steps.c - builds and proposes entries of lease steps; see steps.h. */
 #include "broker/messaging/pop/steps.h"
 
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/pipeline/request/gate.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -36,12 +37,6 @@ struct steps {
     struct timer timer;
 };
 
-uint64_t steps_lease_time(const struct front *f)
-{
-    const struct gate_role *role = gate_role(f->gate);
-    return state_lease_time(f->state, clock_mono_ms(), role->serving ? role->term : 0);
-}
-
 static void on_decided(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct entry *entry = ctx;
@@ -71,7 +66,7 @@ static void propose_entry(const struct front *f, struct entry *entry)
     Ledgermq__Command__LeaseSteps command = LEDGERMQ__COMMAND__LEASE_STEPS__INIT;
     command.batches = (Ledgermq__Command__LeaseBatch **)mem_new(entry->batch_count, sizeof(void *));
     command.n_batches = entry->batch_count;
-    command.lease_ms = steps_lease_time(f);
+    command.lease_ms = pop_progress_time(f);
     for (uint32_t i = 0; i < entry->batch_count; i++) {
         const struct batch *batch = &entry->batches[i];
         ledgermq__command__lease_batch__init(&batches[i]);

@@ -33,7 +33,4 @@ void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const stru
 /* Proposes the queued steps now instead of in the next turn, or fails them if this replica does not lead. */
 void steps_flush(struct steps *s);
 
-/* Returns the time with which a lease's visible_ms is compared. */
-uint64_t steps_lease_time(const struct front *f);
-
 #endif

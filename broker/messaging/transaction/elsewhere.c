@@ -39,18 +39,14 @@ struct elsewhere {
 
 /* ---- sending ---- */
 
-static void on_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
-{
-    (void)arg, (void)err, (void)frame, (void)len; /* see elsewhere.h: what is lost comes again */
-}
-
 static void send_to(const struct front *f, dl_peer_t replica, const struct remoting_out *out, struct str body)
 {
     struct buf *frame;
     if (remoting_encode(out, body.p, body.len, &frame) != 0)
         return;
     struct dl_relay r = {.left_ms = TIMEOUT_MS, .frame = {(const char *)frame->data, frame->len}};
-    (void)!f->transport->relay(f->transport->impl, replica, &r, TIMEOUT_MS, on_answer, NULL);
+    /* see elsewhere.h: what is lost comes again */
+    (void)!f->transport->relay(f->transport->impl, replica, &r, TIMEOUT_MS, dl_ignore_answer, NULL);
     buf_unref(frame);
 }
 

@@ -8,11 +8,6 @@
 
 #define TIMEOUT_MS 3000u
 
-static void ignore_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
-{
-    (void)arg, (void)err, (void)frame, (void)len;
-}
-
 void peer_subscriptions_send(const struct front *f, const struct pop_subscription *s)
 {
     dl_peer_t leader = f->stopped ? DL_NOBODY : gate_role(f->gate)->leader;
@@ -30,7 +25,7 @@ void peer_subscriptions_send(const struct front *f, const struct pop_subscriptio
     if (remoting_encode(&out, s->expression.p, s->expression.len, &frame) != 0)
         return;
     struct dl_relay relay = {.left_ms = TIMEOUT_MS, .frame = buf_str(frame)};
-    (void)!f->transport->relay(f->transport->impl, leader, &relay, TIMEOUT_MS, ignore_answer, NULL);
+    (void)!f->transport->relay(f->transport->impl, leader, &relay, TIMEOUT_MS, dl_ignore_answer, NULL);
     buf_unref(frame);
 }
 

@@ -356,11 +356,6 @@ static void on_proposed(void *arg, int err, const struct dl_entry *e, const stru
         timer_start(&t->soon, 0);
 }
 
-static void ignore_answer(void *arg, int err, const uint8_t *frame, uint32_t len)
-{
-    (void)arg, (void)err, (void)frame, (void)len;
-}
-
 static void tell_leader(const struct front *f, dl_peer_t leader, const ProtobufCMessage *command)
 {
     struct buf *body = command_pack(command, 0), *frame;
@@ -368,7 +363,7 @@ static void tell_leader(const struct front *f, dl_peer_t leader, const ProtobufC
     remoting_request(&out, REMOTING_JSON, READERS_HERE, 0, false);
     ENSURE(remoting_encode(&out, body->data, body->len, &frame) == 0);
     struct dl_relay relay = {.left_ms = TELL_TIMEOUT_MS, .frame = buf_str(frame)};
-    (void)!f->transport->relay(f->transport->impl, leader, &relay, TELL_TIMEOUT_MS, ignore_answer, NULL);
+    (void)!f->transport->relay(f->transport->impl, leader, &relay, TELL_TIMEOUT_MS, dl_ignore_answer, NULL);
     buf_unref(frame);
     buf_unref(body);
 }

@@ -102,17 +102,12 @@ static void accept_run(struct job *job)
         c->rc = install_accept(c->opts.store_dir, &c->err);
 }
 
-static void on_thanked(void *arg, int err, const uint8_t *data, uint32_t len)
-{
-    (void)arg, (void)err, (void)data, (void)len;
-}
-
 /* The other replica need not keep it until nobody has asked for long. */
 static void thank(struct catch_up *c)
 {
     const struct dl_transport *t = c->opts.transport;
     struct dl_fetch fetch = {.snapshot = c->snapshot.id};
-    if (t->fetch(t->impl, c->peer, &fetch, ANSWER_MS, on_thanked, NULL) != 0)
+    if (t->fetch(t->impl, c->peer, &fetch, ANSWER_MS, dl_ignore_answer, NULL) != 0)
         LOG_DEBUG("snapshot stays where it was made", "peer=n%u", c->peer - 1);
 }
 

@@ -9,6 +9,7 @@
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
 #include "common/base/mem.h"
+#include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/lite.h"
 
@@ -27,10 +28,8 @@ static void write_offset_option(struct jw *w, const Mq__OffsetOption *option)
 {
     static const char *const TYPES[] = {NULL, "POLICY", "OFFSET", "TAIL_N", "TIMESTAMP"};
     bool is_policy = option->offset_type_case == MQ__OFFSET_OPTION__OFFSET_TYPE_POLICY;
-    jw_key(w, "offsetOption");
-    jw_object(w);
-    jw_key(w, "type");
-    jw_cstr(w, TYPES[option->offset_type_case]);
+    jw_put_object(w, "offsetOption");
+    jw_put_cstr(w, "type", TYPES[option->offset_type_case]);
     jw_key(w, "value");
     /* The three numbers share their place in the union. */
     jw_i64(w, is_policy ? (int64_t)option->policy : option->offset);
@@ -45,19 +44,13 @@ static struct buf *new_body(const struct session *session, const struct receipt 
     struct bld body = bld_of(BODY_MAX_BYTES);
     struct jw w = jw_of(&body);
     jw_object(&w);
-    jw_key(&w, "subscriptionSet");
-    jw_array(&w);
+    jw_put_array(&w, "subscriptionSet");
     jw_object(&w);
-    jw_key(&w, "action");
-    jw_cstr(&w, ACTIONS[request->action]);
-    jw_key(&w, "clientId");
-    jw_cstr(&w, session->client_id);
-    jw_key(&w, "group");
-    jw_str(&w, names->group);
-    jw_key(&w, "topic");
-    jw_str(&w, names->topic);
-    jw_key(&w, "liteTopicSet");
-    jw_array(&w);
+    jw_put_cstr(&w, "action", ACTIONS[request->action]);
+    jw_put_cstr(&w, "clientId", session->client_id);
+    jw_put_str(&w, "group", names->group);
+    jw_put_str(&w, "topic", names->topic);
+    jw_put_array(&w, "liteTopicSet");
     for (size_t i = 0; i < request->n_lite_topic_set; i++)
         jw_cstr(&w, request->lite_topic_set[i]);
     jw_end_array(&w);
