@@ -12,11 +12,7 @@ struct forecast_queue {
 
 void forecast_clear(struct forecast *f)
 {
-    struct forecast_queue *q, *next;
-    HASH_ITER(hh, f->queues, q, next) {
-        HASH_DEL(f->queues, q);
-        free(q);
-    }
+    HASH_FREE_ALL(f->queues);
     *f = (struct forecast){0};
 }
 

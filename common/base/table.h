@@ -10,4 +10,15 @@
 #define uthash_fatal(msg) fatal("out of memory for a hash table: %s", msg)
 #include <uthash.h>
 
+/* Empties a table whose handle is `hh`, and passes each item to free(). `head` is evaluated several times. */
+#define HASH_FREE_ALL(head)                     \
+    do {                                        \
+        __typeof__(head) item_ = (head), next_; \
+        HASH_CLEAR(hh, head);                   \
+        for (; item_; item_ = next_) {          \
+            next_ = item_->hh.next;             \
+            free(item_);                        \
+        }                                       \
+    } while (0)
+
 #endif

@@ -53,10 +53,5 @@ bool first_pulls_precede(const struct first_pulls *table, const struct pending *
 
 void first_pulls_release(struct first_pulls *table)
 {
-    struct first_pull *row = table->rows;
-    HASH_CLEAR(hh, table->rows);
-    for (struct first_pull *next; row; row = next) {
-        next = row->hh.next;
-        free(row);
-    }
+    HASH_FREE_ALL(table->rows);
 }

@@ -218,12 +218,7 @@ static const struct history_reader *saved_reader(const struct front *f, const st
 
 static void drop_sessions(struct rewind *r)
 {
-    struct session *s = r->sessions;
-    HASH_CLEAR(hh, r->sessions);
-    for (struct session *next; s; s = next) {
-        next = s->hh.next;
-        free(s);
-    }
+    HASH_FREE_ALL(r->sessions);
     r->unsaved_count = 0;
 }
 

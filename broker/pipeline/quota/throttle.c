@@ -139,11 +139,6 @@ struct throttle *throttle_new(const struct front *f)
 
 void throttle_free(struct throttle *throttle)
 {
-    struct throttle_usage *usage = throttle->usages;
-    HASH_CLEAR(hh, throttle->usages);
-    for (struct throttle_usage *next; usage; usage = next) {
-        next = usage->hh.next;
-        free(usage);
-    }
+    HASH_FREE_ALL(throttle->usages);
     free(throttle);
 }

@@ -268,20 +268,8 @@ void lease_set_clear(struct lease_set *set)
     lease_set_trim(set);
     for (uint32_t at = set->first; at < set->end; at++)
         free(set->slots[at].rec);
-    struct lease_chain *chain = set->chains;
-    HASH_CLEAR(hh, set->chains);
-    while (chain) {
-        struct lease_chain *next = chain->hh.next;
-        free(chain);
-        chain = next;
-    }
-    struct lease_attempt *attempt = set->attempts;
-    HASH_CLEAR(hh, set->attempts);
-    while (attempt) {
-        struct lease_attempt *next = attempt->hh.next;
-        free(attempt);
-        attempt = next;
-    }
+    HASH_FREE_ALL(set->chains);
+    HASH_FREE_ALL(set->attempts);
     free(set->slots);
     free(set->heap);
     *set = (struct lease_set){0};

@@ -26,12 +26,7 @@ static struct history_row *add_row(struct state *s, uint64_t key)
 
 static void release(struct state *s)
 {
-    struct history_row *row = s->history.readers;
-    HASH_CLEAR(hh, s->history.readers);
-    for (struct history_row *next; row; row = next) {
-        next = row->hh.next;
-        free(row);
-    }
+    HASH_FREE_ALL(s->history.readers);
 }
 
 static void put_reader(struct state *s, const Ledgermq__Command__HistoryReader *m)

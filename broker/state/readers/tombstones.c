@@ -176,12 +176,7 @@ static uint64_t digest(const struct state *s)
 
 static void release(struct state *s)
 {
-    struct tombstone_row *row = s->tombstones.rows;
-    HASH_CLEAR(hh, s->tombstones.rows);
-    for (struct tombstone_row *next; row; row = next) {
-        next = row->hh.next;
-        free(row);
-    }
+    HASH_FREE_ALL(s->tombstones.rows);
 }
 
 const struct table tombstones_table = {

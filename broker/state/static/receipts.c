@@ -79,12 +79,7 @@ static uint64_t digest(const struct state *s)
 
 static void release(struct state *s)
 {
-    struct receipt_row *row = s->receipts;
-    HASH_CLEAR(hh, s->receipts);
-    for (struct receipt_row *next; row; row = next) {
-        next = row->hh.next;
-        free(row);
-    }
+    HASH_FREE_ALL(s->receipts);
 }
 
 const struct table receipts_table = {

@@ -49,10 +49,5 @@ void position_cache_add(struct position_cache *p, uint64_t queue, uint64_t offse
 
 void position_cache_release(struct position_cache *p)
 {
-    struct known_position *k = p->known;
-    HASH_CLEAR(hh, p->known);
-    for (struct known_position *next; k; k = next) {
-        next = k->hh.next;
-        free(k);
-    }
+    HASH_FREE_ALL(p->known);
 }

@@ -196,13 +196,7 @@ bool light_survey_step(struct light_survey *s)
 
 void light_survey_release(struct light_survey *s)
 {
-    struct lite_tally *tally = s->tallies;
-    HASH_CLEAR(hh, s->tallies);
-    while (tally) {
-        struct lite_tally *next = tally->hh.next;
-        free(tally);
-        tally = next;
-    }
+    HASH_FREE_ALL(s->tallies);
     s->bucket = 0;
     s->has_begun = false;
 }
