@@ -10,7 +10,6 @@
  */
 #include "broker/process/broker.h"
 
-#include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>

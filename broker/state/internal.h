@@ -13,7 +13,6 @@
 #include "broker/state/base/bloom.h"
 #include "broker/state/base/hash.h"
 #include "broker/state/base/ranking.h"
-#include "broker/state/base/record.h"
 #include "broker/state/base/sorted.h"
 #include "broker/state/base/timeline.h"
 #include "broker/state/catalogue/identity.h"

@@ -24,7 +24,6 @@
 #include "broker/state/base/command.h"
 #include "broker/state/base/levels.h"
 #include "broker/state/base/names.h"
-#include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/base/walk.h"
 #include "common/protocol/durability.h"

@@ -5,7 +5,6 @@
 #include "broker/messaging/lite/private.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/clients/client_id.h"
-#include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/responses/answer.h"
 #include "common/base/clock.h"
 #include "common/json/json_put.h"

@@ -8,7 +8,6 @@
 struct flows;
 struct group_progress;
 struct hold;
-struct pulling;
 struct pushes;
 struct reader_tracker;
 struct retention;

@@ -7,7 +7,6 @@
 #include <stdio.h>
 
 #include "broker/messaging/migration/handlers.h"
-#include "broker/pipeline/request/gate.h"
 #include "broker/state/light/light.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/migration.h"

@@ -12,7 +12,6 @@
 
 #include "broker/pipeline/context/context.h"
 #include "broker/pipeline/request/pending.h"
-#include "common/protocol/message.h"
 
 struct pops;
 struct filters;

@@ -3,7 +3,6 @@
 
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/pipeline/request/gate.h"
-#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "proto/command.pb-c.h"
 

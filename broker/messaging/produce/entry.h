@@ -11,7 +11,6 @@
 #define BROKER_FRONT_ENTRY_H
 
 #include "broker/pipeline/message/parking.h"
-#include "dledger/core/types.h"
 
 struct front;
 

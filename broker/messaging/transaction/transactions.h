@@ -17,7 +17,6 @@
 #include "broker/messaging/transaction/producers.h"
 #include "broker/pipeline/request/propose.h"
 #include "common/protocol/known_properties.h"
-#include "common/rpc/client_handle.h"
 
 /* The module that makes check-backs. */
 struct transactions {

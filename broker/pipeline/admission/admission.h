@@ -22,7 +22,6 @@
 #include "broker/pipeline/request/pending.h"
 #include "common/auth/signature.h"
 
-struct account_source;
 struct audit;
 struct freshness;
 struct slots;

@@ -12,7 +12,6 @@
 #include "broker/protocols/grpc/client_settings.h"
 #include "broker/protocols/grpc/core/resource.h"
 #include "broker/protocols/grpc/core/status.h"
-#include "broker/protocols/grpc/core/values.h"
 #include "broker/protocols/grpc/registration.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

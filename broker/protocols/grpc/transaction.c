@@ -9,7 +9,6 @@
 #include "broker/protocols/grpc/core/resource.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
-#include "broker/protocols/grpc/telemetry.h"
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
 

@@ -20,7 +20,6 @@
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/archive/archive.h"
 #include "broker/state/leases/leases.h"
-#include "broker/state/readers/peer_groups.h"
 #include "broker/storage/retention/retention.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

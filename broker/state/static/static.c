@@ -5,7 +5,6 @@
 
 #include "broker/state/internal.h"
 #include "broker/state/static/deleted.h"
-#include "broker/state/tables/topics.h"
 #include "dledger/core/epoch.h"
 
 #define PERM_READ 4u

@@ -3,8 +3,6 @@
 
 #include <sys/param.h>
 
-#include "broker/storage/archive/series.h"
-
 #define TOPICS_PER_STEP 256u
 
 void census_begin(struct census *c, struct expiry expiry, const struct rows *damaged)

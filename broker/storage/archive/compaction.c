@@ -2,7 +2,6 @@
 #include "broker/storage/archive/compaction.h"
 
 #include "broker/storage/archive/plans.h"
-#include "broker/storage/archive/series.h"
 
 #define KEYS_ENOUGH  500000u /* A pass reads no further object once it has this many keys (24 MiB). */
 #define SOURCES_MAX  4096u

@@ -3,8 +3,6 @@
 
 #include <sys/param.h>
 
-#include "broker/storage/archive/series.h"
-
 #define INPUTS_MAX           64u
 #define DROPS_MAX            4096u
 #define MERGE_INPUTS_MIN     4u

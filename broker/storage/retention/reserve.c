@@ -5,7 +5,6 @@
 
 #include "broker/pipeline/clients/clients.h"
 #include "broker/storage/retention/disk_space.h"
-#include "dledger/node.h"
 
 #define LOG_SHARE    8u  /* A part is the log's size divided by this, */
 #define SEGMENTS_MIN 2u  /* or this many segments. */

@@ -22,7 +22,6 @@
 
 #include "broker/storage/retention/expiry.h"
 #include "common/base/bytes.h"
-#include "common/base/ensure.h"
 #include "dledger/core/types.h"
 
 struct age_clock;

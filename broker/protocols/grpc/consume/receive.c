@@ -19,7 +19,6 @@
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/grpc_fields.h"
-#include "common/protocol/lite.h"
 
 #define INVISIBLE_MIN_MS 10000 /* RocketMQ's proxy refuses a receive with a shorter invisible duration. */
 #define PAUSE_MS         100u /* A repeated pop and an error wait this long, because some SDKs retry at once. */

@@ -3,7 +3,6 @@
 
 #include "broker/pipeline/config/settings.h"
 #include "broker/protocols/grpc/core/session_table.h"
-#include "common/base/mem.h"
 
 /* These two limit a connection's unfinished calls. They include cancelled ones, which the transport has forgotten. */
 #define CONN_CALLS_MAX 4096u

@@ -22,7 +22,6 @@
 #include "common/json/json_fields.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_places.h"
-#include "common/protocol/retirement.h"
 #include "proto/command.pb-c.h"
 
 #define LIST_NODES_MAX 400000u

@@ -9,7 +9,6 @@
 
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/config/zones.h"
-#include "broker/pipeline/request/gate.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/base/levels.h"
 #include "common/base/clock.h"
