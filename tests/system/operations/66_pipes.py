@@ -119,6 +119,58 @@ def bytes_stay_in_a_pipe_and_are_escaped_in_a_terminal(root):
     assert sh("mqadmin tail U -e")[0].decode() == "a\né\n" * 3
 
 
+def a_whole_file_is_one_message(root):
+    start(root)
+    data = b"\xef\xbb\xbfone\r\n\n\0\xff" + bytes(range(256)) * 400
+    pathlib.Path(root, "file").write_bytes(data)
+    assert json.loads(sh(f"mqadmin produce T --whole -f {root}/file --json")[0]) == {"acknowledged": 1}
+    assert sh("mqadmin tail T -e --format %v")[0] == data
+    for options, given, cause in (("--whole", b"", "1 to"), ("--whole", bytes(64 << 20), "1 to"), ("--whole -K :", b"a:b", "no lines"),
+                                  ("--whole --input json", b"{}", "no lines"), ("--input csv", b"a", "text or json"),
+                                  ("--delay soon", b"a", "--delay"), ("--raw", b"\nb\n", "line 1: it is empty")):
+        assert cause in sh(f"mqadmin produce T {options}", given, want=1)[1], options
+    assert sh("mqadmin tail T -e --format '%o\\n'")[0] == b"0\n"
+
+
+def formats_are_chosen_apart(root):
+    start(root)
+    line = b'{"body":"inner"}\n'
+    assert json.loads(sh("mqadmin produce T -K '\"' --input text --json -T A -p color=red", b'k"' + line)[0]) == {"acknowledged": 1}
+    assert sh("mqadmin produce T -k k --input json", line)[0] == b""
+    assert sh("mqadmin tail T -e")[0] == line + b"inner\n"
+    first = json.loads(sh("mqadmin tail T -c 1 -o beginning --json")[0])
+    assert sh(r"mqadmin tail T -e -c 1 -f '%t %b/%q@%o\t%k %T %{color}%{none} %i %D 100%% \\ %v\n'")[0].decode() == (
+        f"T a/{first['queueId']}@0\tk A red {first['msgId']} {first['storeTimestamp']} 100% \\ {line.decode()}")
+    for options in "-f %x", "-f %", "-f '%{open'", r"-f '\r'", "-f ''", "-f %v --json":
+        assert "--format" in sh(f"mqadmin tail T -e {options}", want=1)[1], options
+    sh("mqadmin produce U -k $'\\e[2J'", "a\u202eb\n".encode())
+    screen, terminal = pty.openpty()
+    finish(spawn("tail", "U", "-e", "-f", r"%k %v\n", stdout=terminal))
+    with open(screen, "rb", 0) as shown:
+        assert next_line(shown).strip() == r"\u001b[2J a\u202eb"
+
+
+def delayed_lines_come_later(root):
+    start(root)
+    sh("mqadmin produce T --delay 2h", b"much later\nand this\n")
+    sh("mqadmin produce T --delay 1s", b"soon\n")
+    (message,) = map(json.loads, sh("mqadmin tail T -o beginning -c 1 --json")[0].splitlines())
+    assert message["body"] == "soon" and message["storeTimestamp"] >= message["bornTimestamp"] + 1000
+    assert sh("mqadmin tail T -e")[0] == b"soon\n"
+
+
+def tail_starts_where_a_group_stands(root):
+    start(root)
+    sh("mqadmin group create G && seq 5 | mqadmin produce T")
+    sh("mqadmin group reset G --topic T --broker a --queue 0 --offset 3")
+    before = sh("mqadmin group describe G")
+    assert sh("mqadmin tail T -e --group G") == (b"4\n5\n", "") and sh("mqadmin group describe G") == before
+    shown, notices = sh("mqadmin tail T -e --group Typo")
+    assert shown == b"1\n2\n3\n4\n5\n" and "group Typo has no offset" in notices and b"Typo" not in sh("mqadmin group list")[0]
+    assert "--group" in sh("mqadmin tail T --group G --since 1h", want=1)[1]
+    assert [sh(f"mqadmin tail T -e --since {time}")[0] for time in ("beginning", "-1h", "end")] == [shown, shown, b""]
+
+
 def json_lines_copy_messages(root):
     client = start(root, queues=2).at("a")
     client.put("T", bytes(range(256)) * 40, 1, "TAGS\1t\2KEYS\1a b\2city\1北京\2")
@@ -385,6 +437,7 @@ if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in (
         the_page_is_true, a_typed_line_arrives_at_once_and_leaves_no_trace, starts_and_filters,
         bytes_stay_in_a_pipe_and_are_escaped_in_a_terminal, json_lines_copy_messages, a_bad_line_stops_produce,
+        a_whole_file_is_one_message, formats_are_chosen_apart, delayed_lines_come_later, tail_starts_where_a_group_stands,
         the_lines_around_a_refused_one_are_accounted_for, a_dash_is_a_standard_stream, a_cut_listing_says_so,
         the_key_of_a_consumer_is_enough, nothing_is_lost_in_failovers, nothing_is_lost_when_a_topic_becomes_static_and_moves,
         tail_follows_the_route, produce_stops_without_more_input_when_its_broker_is_gone, tail_says_what_retention_took,

@@ -11,6 +11,7 @@
 #include "admin/messages/jsonl.h"
 #include "admin/plans/plan.h"
 #include "common/base/escape.h"
+#include "common/base/mem.h"
 #include "common/files/folders.h"
 #include "common/files/stream.h"
 #include "common/files/whole_file.h"
@@ -76,6 +77,23 @@ int files_export(struct admin *a, const char *name, const struct admin_out *json
 }
 
 /* ---- messages ---- */
+
+int files_read_body(const char *path, char **body, size_t *len, struct err *err)
+{
+    FILE *f;
+    if (stream_open_input(path, &f, err) != 0)
+        return err->code;
+    *body = mem_new(LARGE_BODY_MAX + 1, 1);
+    *len = fread(*body, 1, LARGE_BODY_MAX + 1, f);
+    bool failed = ferror(f);
+    fclose(f);
+    if (failed)
+        return err_set(err, ERR_IO, "%s cannot be read", stream_input_name(path));
+    if (*len == 0 || *len > LARGE_BODY_MAX)
+        return err_set(err, ERR_INVALID, "%s: a body has 1 to %u bytes", stream_input_name(path),
+                       LARGE_BODY_MAX);
+    return 0;
+}
 
 int input_open(const struct admin *a, struct input *out, struct err *err)
 {

@@ -17,6 +17,9 @@ int files_read_list(const struct admin *a, const char *key, struct jw *to, struc
 /* Make the directory and in it the file `name`, whole or not at all, readable by its owner; and report that. */
 int files_export(struct admin *a, const char *name, const struct admin_out *json, struct err *err) MUSTCHECK;
 
+/* Reads a whole file, or "-", as the body of one message, and changes no byte. Free *body, also after an error. */
+int files_read_body(const char *path, char **body, size_t *len, struct err *err) MUSTCHECK;
+
 /* The file -f of messages, one a line. It can be read several times. */
 struct input {
     const char *path;

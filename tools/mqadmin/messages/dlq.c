@@ -5,7 +5,6 @@
 #include "admin/messages/overwrite_guard.h"
 #include "admin/messages/resend.h"
 #include "common/base/mem.h"
-#include "common/files/stream.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/messages/transfer.h"
@@ -199,22 +198,6 @@ static int resend_named(struct resending *r, struct err *err)
     return rc;
 }
 
-static int read_body(struct resending *r, const char *path, struct err *err)
-{
-    FILE *f;
-    if (stream_open_input(path, &f, err) != 0)
-        return err->code;
-    r->body = mem_new(LARGE_BODY_MAX + 1, 1);
-    r->body_len = fread(r->body, 1, LARGE_BODY_MAX + 1, f);
-    bool failed = ferror(f);
-    fclose(f);
-    if (failed)
-        return err_set(err, ERR_IO, "%s cannot be read", path);
-    if (r->body_len == 0 || r->body_len > LARGE_BODY_MAX)
-        return err_set(err, ERR_INVALID, "%s: a body has 1 to %u bytes", path, LARGE_BODY_MAX);
-    return 0;
-}
-
 static int read_wishes(struct resending *r, const struct admin *a, struct err *err)
 {
     const char *ids = admin_value(a, 'i');
@@ -228,7 +211,7 @@ static int read_wishes(struct resending *r, const struct admin *a, struct err *e
         return 0;
     if (r->left != 1)
         return err_set(err, ERR_INVALID, "-f (bodyFile) is for one message: give its id with -i");
-    return read_body(r, admin_value(a, 'f'), err);
+    return files_read_body(admin_value(a, 'f'), &r->body, &r->body_len, err);
 }
 
 static int dlq_resend(struct admin *a, struct err *err)

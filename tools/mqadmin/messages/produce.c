@@ -1,5 +1,5 @@
 /*
- * produce.c - produce: sends the lines of a stream as they come.
+ * produce.c - produce: sends the lines of a stream as they come, or all of it as one message.
  *
  * Keys stay on the broker groups that the topic has at the start. The library would follow each new route, and a key's
  * later lines could then overtake its earlier ones, as soon as a broker group is down or added. But they follow the
@@ -26,13 +26,17 @@
 
 #define TIMEOUT_DEFAULT_S 30
 #define TIMEOUT_MAX_S     3600
+#define DELAY_MAX_S       INT32_MAX /* The brokers have a lower limit, timerMaxDelaySec. */
 #define ROUTE_RETRY_MS    50u
 #define ROUTE_CHECK_MS    500u /* While lines come, the route is renewed this often. */
 
 struct produce {
     struct admin *a;
     const char *topic, *path, *key, *tag, *properties, *key_separator;
-    int64_t first_line, in_flight, timeout_s;
+    int64_t first_line, in_flight, timeout_s, delay_s;
+    bool reads_json;
+    char *whole; /* It is the input with --whole, and NULL otherwise. */
+    size_t whole_len;
     lmq_client *client;
     struct send_window *window; /* It is NULL in a dry run. */
     struct overwrite_guard guard;
@@ -177,6 +181,8 @@ static int apply_options(const struct produce *p, lmq_message *m, struct err *er
                            name.p);
         rc = set_property(m, name, pair, err);
     }
+    if (rc == 0 && p->delay_s > 0 && lmq_message_set_delay(m, (uint64_t)p->delay_s * 1000) != LMQ_OK)
+        return err_set(err, ERR_INVALID, "its properties leave no room for a delay");
     return rc;
 }
 
@@ -220,7 +226,8 @@ static int read_json(const struct produce *p, struct str text, lmq_message **out
     /* Somebody's own JSON has no body either, and that error would not lead to the remedy. */
     struct err unknown;
     if (l.doc && json_root(l.doc)->type == JSON_OBJECT && jsonl_check_members(&l, &unknown) != 0)
-        rc = err_set(err, unknown.code, "%s; without --json, each line is sent as a body", unknown.text);
+        rc = err_set(err, unknown.code, "%s; %s, each line is sent as a body", unknown.text,
+                     admin_has(p->a, 'i') ? "with --input text" : "without --json");
     if (rc == 0) {
         lmq_queue same = transfer_queue_of(&l, p->route, &p->mapping);
         if (!p->key && json_get_i64(json_root(l.doc), "queueId", l.logical_id) >= 0)
@@ -245,14 +252,17 @@ static int send_to(struct produce *p, lmq_message *m, lmq_queue queue, struct er
 
 static int take_line(struct produce *p, struct str text, struct err *err)
 {
-    if (p->a->json ? jsonl_is_blank_or_comment(text) : text.len == 0) {
-        p->empty_lines += !p->a->json;
+    if (!p->reads_json && text.len == 0 && admin_has(p->a, 'r'))
+        return err_set(err, ERR_INVALID,
+                       "it is empty, but a message must have a body; without --raw it is left out");
+    if (p->reads_json ? jsonl_is_blank_or_comment(text) : text.len == 0) {
+        p->empty_lines += !p->reads_json;
         return 0;
     }
     follow_resize(p);
     lmq_message *m = NULL;
     lmq_queue queue = {0};
-    int rc = p->a->json ? read_json(p, text, &m, &queue, err) : read_text(p, text, &m, err);
+    int rc = p->reads_json ? read_json(p, text, &m, &queue, err) : read_text(p, text, &m, err);
     rc = rc != 0 ? rc : apply_options(p, m, err);
     if (rc == 0 && p->window)
         rc = send_to(p, m, queue.broker[0] ? queue : queue_of_key(p, m), err);
@@ -264,18 +274,20 @@ static int take_line(struct produce *p, struct str text, struct err *err)
 /* Afterwards p->line is the first line that was not taken. */
 static int take_lines(struct produce *p, FILE *input, struct err *err)
 {
-    struct user_lines *lines = user_lines_new(fileno(input), p->a->json ? JSONL_MAX_BYTES : LARGE_BODY_MAX);
+    p->line = 1;
+    if (p->whole)
+        return take_line(p, (struct str){p->whole, p->whole_len}, err);
+    struct user_lines *lines =
+        user_lines_new(fileno(input), p->reads_json ? JSONL_MAX_BYTES : LARGE_BODY_MAX);
     user_lines_stop_on(lines, stop_on_signals());
     if (admin_has(p->a, 'r'))
         user_lines_keep_bytes(lines);
     int rc;
-    for (p->line = 1;; p->line++) {
+    for (;; p->line++) {
         struct str text;
         rc = user_lines_next(lines, &text, err);
-        if (rc == ERR_MALFORMED && !p->a->json)
-            (void)err_set(err, rc,
-                          "%s. --raw sends each line as it is; for a whole file as one message, use --json "
-                          "with bodyBase64",
+        if (rc == ERR_MALFORMED && !p->reads_json)
+            (void)err_set(err, rc, "%s. --raw sends each line as it is, and --whole the file as one message",
                           err->text);
         if (rc == 0 && text.p && p->line >= p->first_line)
             rc = take_line(p, text, err);
@@ -322,6 +334,8 @@ static void report_lines(const struct produce *p, const struct send_tally *t)
 
 static int fail_at(const struct produce *p, int64_t line, const char *why, struct err *err)
 {
+    if (p->whole)
+        return err_set(err, ERR_IO, "%s: %s", stream_input_name(p->path), why);
     return err_set(err, ERR_IO, "%s, line %" PRId64 ": %s", stream_input_name(p->path), line, why);
 }
 
@@ -350,13 +364,26 @@ static int send_lines(struct produce *p, lmq_producer *producer, FILE *input, st
         rc = fail_at(p, t->failed[0], t->cause.text, err);
     else if (rc != 0)
         rc = fail_at(p, p->line, err->text, err);
-    if (rc != 0)
+    if (rc != 0 && !p->whole)
         report_lines(p, t);
     send_window_free(p->window);
     return rc;
 }
 
 /* ---- the subcommand ---- */
+
+/* Without --input, --json chooses the input as well as the report. */
+static int read_format(struct produce *p, const struct admin *a, struct err *err)
+{
+    const char *format = admin_value(a, 'i');
+    if (format && strcmp(format, "text") != 0 && strcmp(format, "json") != 0)
+        return err_set(err, ERR_INVALID, "--input %s: text or json is wanted", format);
+    p->reads_json = format ? strcmp(format, "json") == 0 : a->json && !admin_has(a, 'W');
+    if (admin_has(a, 'W') && (p->reads_json || admin_has_any(a, "Kl")))
+        return err_set(err, ERR_INVALID,
+                       "--whole reads no lines: leave out --input json, --keySeparator and --firstLine");
+    return transfer_key_separator(a, p->reads_json, &p->key_separator, err);
+}
 
 static int read_options(struct produce *p, const struct admin *a, struct err *err)
 {
@@ -367,7 +394,8 @@ static int read_options(struct produce *p, const struct admin *a, struct err *er
     p->properties = admin_value(a, 'p');
     if (p->key && admin_has(a, 'K'))
         return err_set(err, ERR_INVALID, "give --key or --keySeparator, not both");
-    int rc = transfer_key_separator(a, &p->key_separator, err);
+    int rc = read_format(p, a, err);
+    rc = rc != 0 ? rc : admin_quantity(a, 'd', "s", 0, 0, DELAY_MAX_S, &p->delay_s, err);
     rc = rc != 0 ? rc : admin_number(a, 'l', 1, 1, INT64_MAX, &p->first_line, err);
     rc = rc != 0 ? rc : admin_number(a, 'm', SEND_WINDOW_MAX, 1, SEND_WINDOW_MAX, &p->in_flight, err);
     return rc != 0 ? rc
@@ -377,14 +405,17 @@ static int read_options(struct produce *p, const struct admin *a, struct err *er
 static int produce(struct admin *a, struct err *err)
 {
     struct produce p = {.a = a, .mapping.scope = STATIC_SCOPE};
-    FILE *input;
-    if (read_options(&p, a, err) != 0 || stream_open_input(p.path, &input, err) != 0)
+    FILE *input = NULL;
+    if (read_options(&p, a, err) != 0)
         return err->code;
     lmq_producer *producer = NULL;
-    int rc =
-        admin_start_producer(a, p.in_flight > 1 ? CLIENT_BATCHING : CLIENT_PLAIN, &p.client, &producer, err);
+    int rc = admin_has(a, 'W') ? files_read_body(p.path, &p.whole, &p.whole_len, err)
+                               : stream_open_input(p.path, &input, err);
+    rc = rc != 0 ? rc
+                 : admin_start_producer(a, p.in_flight > 1 ? CLIENT_BATCHING : CLIENT_PLAIN, &p.client,
+                                        &producer, err);
     rc = rc != 0 ? rc : find_topic(&p, err);
-    if (rc == 0 && a->json && !admin_has(a, 'O'))
+    if (rc == 0 && p.reads_json && !admin_has(a, 'O'))
         rc = overwrite_guard_open(&p.guard, a->site, p.topic, err);
     if (rc == 0)
         rc = a->dry_run ? check_lines(&p, input, err) : send_lines(&p, producer, input, err);
@@ -392,7 +423,9 @@ static int produce(struct admin *a, struct err *err)
     lmq_producer_free(producer);
     lmq_client_free(p.client);
     free(p.route);
-    (void)fclose(input);
+    free(p.whole);
+    if (input)
+        (void)fclose(input);
     return rc;
 }
 
@@ -403,14 +436,17 @@ static const struct admin_verb produce_verb = {
     VERB_CHANGES | VERB_PLANS | VERB_NAMESRV,
     {{'t', "topic", OPT_NAME, "topic name"},
      {'f', "inputFile", OPT_VALUE, "read this file (-, standard input)"},
+     {'W', "whole", OPT_FLAG, "send the whole input as one message"},
+     {'i', "input", OPT_VALUE, "text: each line is a body; json: it is a message (text; with --json, json)"},
+     {'d', "delay", OPT_VALUE, "deliver the messages after so long, such as 30s or 2h"},
      {'k', "key", OPT_VALUE, "key of all messages, which keeps them in order"},
      {'K', "keySeparator", OPT_VALUE, "each line begins with its key and this text; \\t is a tab"},
      {'T', "tag", OPT_VALUE, "tag of all messages"},
      {'p', "properties", OPT_VALUE | LIST_COMMAS, "properties of all messages: name=value,name=value"},
-     {'r', "raw", OPT_FLAG, "end lines at LF only, and change no byte"},
+     {'r', "raw", OPT_FLAG, "end lines at LF only, change no byte, and refuse an empty line"},
      {'l', "firstLine", OPT_VALUE, "begin with this line (1)"},
      {'m', "maxInFlight", OPT_VALUE, "messages that may wait for their acknowledgement (1024)"},
      {'w', "wait", OPT_VALUE, "time for each message, with all its attempts (30s)"},
-     {'O', "overwrite", OPT_FLAG, "with --json: replace newer values in a compacted topic"}}};
+     {'O', "overwrite", OPT_FLAG, "with JSON lines: replace newer values in a compacted topic"}}};
 
 const struct admin_subject produce_verbs = {"Sending lines", {&produce_verb}};

@@ -9,6 +9,7 @@
 #include "common/files/stream.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/messages/line_format.h"
 #include "tools/mqadmin/messages/stop.h"
 #include "tools/mqadmin/messages/topic_reader.h"
 #include "tools/mqadmin/messages/transfer.h"
@@ -19,7 +20,7 @@ struct tail {
     struct admin *a;
     struct read_options options;
     int64_t left; /* messages to print */
-    const char *key_separator;
+    const char *key_separator, *format;
     bool is_verbose;
     struct output output;
 };
@@ -49,7 +50,10 @@ static void print_text(const struct tail *t, const char *broker, const struct st
         output_write(&t->output, transfer_key_of(m));
         (void)fputs(t->key_separator, stdout);
     }
-    output_line(&t->output, body.bytes);
+    if (t->format)
+        line_format_print(&t->output, t->format, broker, m, body.bytes);
+    else
+        output_line(&t->output, body.bytes);
     buf_unref(body.owned);
 }
 
@@ -101,6 +105,11 @@ static int print_all(struct tail *t, struct topic_reader *reader, struct err *er
 
 static int read_start(const struct admin *a, struct read_options *o, struct err *err)
 {
+    if (admin_has(a, 'g')) {
+        o->from = START_AT_GROUP;
+        o->group = admin_value(a, 'g');
+        return o->group[0] ? 0 : err_set(err, ERR_INVALID, "--group is empty");
+    }
     if (admin_has(a, 's')) {
         o->from = START_AT_TIME;
         return admin_moment(a, 's', 0, &o->start, err);
@@ -130,13 +139,20 @@ static int read_options(struct tail *t, struct err *err)
     o->sql = admin_value(a, 'q');
     o->stops_at_end = admin_has(a, 'e');
     t->is_verbose = admin_has(a, 'v');
+    t->format = admin_value(a, 'f');
     if (a->watch_s > 0)
         return err_set(err, ERR_INVALID, "it follows the topic by itself: leave out --watch");
     if (admin_has(a, 's') && admin_has(a, 'o'))
         return err_set(err, ERR_INVALID, "give --since or --offset, not both");
     if (a->json && t->is_verbose)
         return err_set(err, ERR_INVALID, "--json prints all that --verbose does: give one of them");
-    int rc = transfer_key_separator(a, &t->key_separator, err);
+    if (admin_has(a, 'g') && admin_has_any(a, "so"))
+        return err_set(err, ERR_INVALID, "--group says where to start: leave out --since and --offset");
+    if (t->format && (a->json || admin_has_any(a, "vK")))
+        return err_set(err, ERR_INVALID,
+                       "--format says all that is printed: leave out --json, --verbose and --keySeparator");
+    int rc = transfer_key_separator(a, a->json, &t->key_separator, err);
+    rc = rc != 0 || !t->format ? rc : line_format_check(t->format, err);
     rc = rc != 0 ? rc : admin_number(a, 'c', INT64_MAX, 1, INT64_MAX, &t->left, err);
     rc = rc != 0 ? rc : admin_number(a, 'i', -1, 0, INT32_MAX, &o->filter.queue_id, err);
     return rc != 0 ? rc : read_start(a, o, err);
@@ -178,6 +194,7 @@ static const struct admin_verb tail_verb = {
      {'o', "offset", OPT_VALUE,
       "start of each queue: beginning, end, N, or -N from the end (end; with -e beginning)"},
      {'s', "since", OPT_VALUE, "start at this time, such as 10m for ten minutes ago"},
+     {'g', "group", OPT_VALUE, "start at this consumer group's offsets, which do not move"},
      {'e', "exit", OPT_FLAG, "stop at the present end of the topic"},
      {'c', "count", OPT_VALUE, "stop after so many messages"},
      {'T', "tag", OPT_VALUE | LIST_TAGS, "with these tags only: \"a || b\""},
@@ -186,6 +203,7 @@ static const struct admin_verb tail_verb = {
      {'b', "brokerName", OPT_VALUE, "of this broker group only"},
      {'i', "queueId", OPT_VALUE, "of this queue only"},
      {'K', "keySeparator", OPT_VALUE, "print the key and this text before each body; \\t is a tab"},
-     {'v', "verbose", OPT_FLAG, "print time, queue, offset, tag and keys before each body"}}};
+     {'v', "verbose", OPT_FLAG, "print time, queue, offset, tag and keys before each body"},
+     {'f', "format", OPT_VALUE, "print by a format such as '%k %v\\n': " LINE_FORMAT_FIELDS}}};
 
 const struct admin_subject tail_verbs = {"Following a topic", {&tail_verb}};

@@ -40,6 +40,7 @@ struct cursor {
     bool is_late;    /* The queue was new, or could not be reached, when the reader began. */
     bool is_exact;   /* The message at `offset` is wanted, so its deletion is reported. */
     bool is_listed;  /* The latest route has the queue. */
+    bool was_empty;  /* The queue had never had a message when the reader began. */
     bool awaits_tick;
     uint64_t failing_since_ms; /* It is 0 while all is well. */
     struct line *line;         /* It has the call, or is NULL. */
@@ -54,7 +55,7 @@ struct topic_reader {
     struct route *route;
     struct cursor *cursors[SCAN_QUEUES_MAX];
     uint32_t count, placed, finished, failing;
-    bool has_begun;
+    bool has_begun, has_missed_offset;
     struct timer tick;
     /* The mutex guards the rest. */
     pthread_mutex_t mutex;
@@ -133,7 +134,9 @@ static void take_end(struct cursor *c, int64_t end)
 {
     const struct read_options *o = c->reader->options;
     c->end = o->stops_at_end ? end : INT64_MAX;
-    if (o->from == START_AT_TIME || (o->from == START_BEFORE_END && c->is_late)) {
+    c->was_empty = end == 0;
+    if (o->from == START_AT_TIME || o->from == START_AT_GROUP ||
+        (o->from == START_BEFORE_END && c->is_late)) {
         c->step = FIND_START;
         advance(c);
     } else if (o->from == START_BEFORE_END) {
@@ -149,6 +152,23 @@ static void take_end(struct cursor *c, int64_t end)
                       c->broker, end);
         end_reading(c->reader, why.code, why.text);
     }
+}
+
+static bool lacks_offset(const struct cursor *c, const struct remoting_cmd *answer)
+{
+    return c->step == FIND_START && c->reader->options->from == START_AT_GROUP &&
+           answer->code == RC_QUERY_NOT_FOUND;
+}
+
+/* A misspelt group has no offsets either, so this is said, but only once. */
+static void start_without_offset(struct cursor *c)
+{
+    struct topic_reader *r = c->reader;
+    if (!c->was_empty && !r->has_missed_offset)
+        report_notice("group %s has no offset on queue %d of %s; such queues are read from their beginning",
+                      r->options->group, c->id, c->broker);
+    r->has_missed_offset |= !c->was_empty;
+    start_at(c, 0, false);
 }
 
 static void report_jump(const struct cursor *c, int64_t next)
@@ -235,13 +255,15 @@ static void on_answer(struct call *call, int rc, const struct remoting_cmd *answ
 {
     struct cursor *c = (struct cursor *)call;
     c->line = NULL;
-    if (rc != 0 || !wire_is_pulled(answer->code) || ends_too_early(c, answer)) {
+    if (rc != 0 || !(wire_is_pulled(answer->code) || lacks_offset(c, answer)) || ends_too_early(c, answer)) {
         take_failure(c, rc, answer);
         return;
     }
     clear_failure(c);
     if (c->step == FIND_END)
         take_end(c, MAX(remoting_i64_or(answer, "offset", 0), 0));
+    else if (lacks_offset(c, answer))
+        start_without_offset(c);
     else if (c->step == FIND_START)
         start_at(c, remoting_i64_or(answer, "offset", 0), true);
     else
@@ -256,6 +278,9 @@ static void write_request(const struct cursor *c, struct remoting_out *out)
     const char *topic = o->filter.topic, *tags = o->filter.tags ? o->filter.tags : "*";
     if (c->step == FIND_END) {
         wire_about_queue(out, GET_MAX_OFFSET, NULL, topic, c->id);
+    } else if (c->step == FIND_START && o->from == START_AT_GROUP) {
+        wire_about_queue(out, QUERY_CONSUMER_OFFSET, o->group, topic, c->id);
+        remoting_put_bool(out, "setZeroIfNotFound", false);
     } else if (c->step == FIND_START) {
         wire_about_queue(out, SEARCH_OFFSET_BY_TIMESTAMP, NULL, topic, c->id);
         remoting_put_i64(out, "timestamp",

@@ -15,6 +15,7 @@ enum read_start {
     START_AT_OFFSET,
     START_AT_TIME, /* `start` is in milliseconds since 1970. */
     START_AT_BEGINNING,
+    START_AT_GROUP, /* A queue on which `group` has no offset is read from its beginning. */
 };
 
 struct read_options {
@@ -22,6 +23,7 @@ struct read_options {
     const char *sql;           /* It replaces the tags unless it is NULL. */
     enum read_start from;
     int64_t start;
+    const char *group;
     bool stops_at_end; /* It reads only what is there when it begins. */
 };
 

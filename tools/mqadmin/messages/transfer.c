@@ -29,11 +29,11 @@ struct str transfer_key_of(const struct stored *m)
     return key.len > 0 ? key : message_property(m->properties, "KEYS");
 }
 
-int transfer_key_separator(const struct admin *a, const char **out, struct err *err)
+int transfer_key_separator(const struct admin *a, bool is_json, const char **out, struct err *err)
 {
     const char *text = admin_value(a, 'K');
     *out = text && strcmp(text, "\\t") == 0 ? "\t" : text;
-    if (text && (!text[0] || a->json))
+    if (text && (!text[0] || is_json))
         return err_set(err, ERR_INVALID, "--keySeparator must not be empty, and does not go with --json");
     return 0;
 }

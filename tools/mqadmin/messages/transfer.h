@@ -30,7 +30,7 @@ lmq_queue transfer_queue_of(const struct jsonl *l, const struct route *route,
 
 /* Returns the sharding key, or else the keys. */
 struct str transfer_key_of(const struct stored *m);
-/* Reads the option -K. *out is NULL without it. */
-int transfer_key_separator(const struct admin *a, const char **out, struct err *err) MUSTCHECK;
+/* Reads the option -K, which JSON lines cannot have. *out is NULL without it. */
+int transfer_key_separator(const struct admin *a, bool is_json, const char **out, struct err *err) MUSTCHECK;
 
 #endif
