@@ -4,6 +4,7 @@
  * A group knows its messages' ids only as hashes without a topic, so a handover cannot bring them. The owner asks the
  * groups of the earlier pieces instead. Those are sealed, so a "no" stays true. The send keeps its connection's turn
  * meanwhile. If a group does not answer, the send is stored: a duplicate is better than a queue that stops.
+ * Later sends do not wait for that group, which is probed until it answers.
  */
 #include "broker/cluster/static/private.h"
 #include "broker/messaging/produce/received.h"
@@ -12,11 +13,13 @@
 #include "broker/pipeline/message/parking.h"
 #include "broker/state/base/content.h"
 #include "broker/state/migration/migration.h"
+#include "common/base/log.h"
 #include "common/protocol/batch_properties.h"
 #include "common/protocol/send_header.h"
 
-#define ANSWER_MS          1000u  /* Clients wait 3 s. */
-#define SILENT_MS          30000u /* A group that has not answered is left out for this time. */
+#define ANSWER_MS          1000u /* Clients wait 3 s. */
+#define SILENT_MS          1500u /* A group that has not answered is left out until the next probe has ended. */
+#define UNSUPPORTED_MS     30000u /* A group that does not know the question is left out for this time. */
 #define MOVED_MS           30000u /* For this time, all sends of a topic with deduplicate=true are looked for. */
 #define QUESTION_BYTES_MAX (15u << 20)
 
@@ -107,18 +110,46 @@ static void end_call(struct search *search)
     free(search);
 }
 
+static void note_answer(void *arg, int err, const struct remoting_cmd *response)
+{
+    struct mark *silent = arg;
+    bool has_failed =
+        err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE || response->code == RC_SYSTEM_BUSY;
+    uint32_t pause_ms = has_failed ? SILENT_MS : response->code == RC_NOT_SUPPORTED ? UNSUPPORTED_MS : 0;
+    if (has_failed && !silent->needs_probe)
+        LOG_WARN("a moved queue's earlier group does not answer, so repeated sends may be stored twice",
+                 "name=%s", silent->group);
+    else if (!has_failed && silent->needs_probe)
+        LOG_INFO("a moved queue's earlier group answers again", "name=%s", silent->group);
+    silent->needs_probe = has_failed;
+    silent->valid_until_ms = loop_now_ms(silent->statics->f->loop) + pause_ms;
+    silent->open_calls--;
+}
+
+static void ask(struct mark *silent, struct str messages, caller_fn done, void *arg)
+{
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_BINARY, STATIC_FIND_REPEAT, 0, false);
+    silent->open_calls++;
+    links_call_sealed(silent->statics->links, silent->group, &out, messages, ANSWER_MS, done, arg);
+}
+
+/* The refusal of a question without messages shows that the group can answer one. */
+void deduplication_probe(struct mark *silent)
+{
+    ask(silent, STR(""), note_answer, silent);
+}
+
 static void on_answer(void *arg, int err, const struct remoting_cmd *response)
 {
     struct question *question = arg;
     struct search *search = question->search;
     const struct front *f = search->request->context;
-    if (err != 0 || (response->code != RC_SUCCESS && response->code != RC_QUERY_NOT_FOUND)) {
-        question->silent->valid_until_ms = loop_now_ms(f->loop) + SILENT_MS;
-    } else if (response->code == RC_SUCCESS && !search->is_found) {
+    note_answer(question->silent, err, response);
+    if (err == 0 && response->code == RC_SUCCESS && !search->is_found) {
         search->is_found = true;
         forward_reply(search->request, f->settings->broker_name, 0, response);
     }
-    question->silent->open_calls--;
     free(question);
     end_call(search);
 }
@@ -156,12 +187,9 @@ bool deduplication_holds_send(struct statics *statics, const struct request *req
             continue;
         if (!search)
             search = mem_copy(&(struct search){.request = gate_keep(req), .open_calls = 1}, sizeof *search);
-        struct remoting_out out;
-        remoting_request(&out, REMOTING_BINARY, STATIC_FIND_REPEAT, 0, false);
         search->open_calls++;
-        silent->open_calls++;
-        links_call_sealed(statics->links, q->chain->pieces[i].broker, &out, buf_str(messages), ANSWER_MS,
-                          on_answer, mem_copy(&(struct question){search, silent}, sizeof(struct question)));
+        ask(silent, buf_str(messages), on_answer,
+            mem_copy(&(struct question){search, silent}, sizeof(struct question)));
     }
     buf_unref(messages);
     if (!search)

@@ -19,8 +19,9 @@ struct mark *marks_find(struct statics *st, enum mark_kind kind, struct str grou
     struct mark *mark;
     HASH_FIND(hh, st->marks, key, len, mark);
     if (!mark) {
-        mark = mem_new(1, sizeof *mark + len);
+        mark = mem_new(1, sizeof *mark + len + 1);
         memcpy(mark->key, key, len);
+        mark->group = mark->key + len - group.len;
         mark->topic_uid = t->uid;
         mark->statics = st;
         HASH_ADD_KEYPTR(hh, st->marks, mark->key, len, mark);
@@ -41,6 +42,8 @@ void marks_on_tick(struct statics *st)
             ENSURE(st->marks && (mark == st->marks) == !mark->hh.prev);
             HASH_DEL(st->marks, mark);
             free(mark);
+        } else if (mark->open_calls == 0 && mark->needs_probe) {
+            deduplication_probe(mark);
         }
     }
 }

@@ -5,8 +5,9 @@
 #include <stdio.h>
 
 #include "broker/cluster/catalogue/links.h"
+#include "broker/cluster/static/private.h"
+#include "broker/messaging/produce/send.h"
 #include "broker/state/static/static.h"
-#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "tests/sim/replica/parts.h"
@@ -15,7 +16,7 @@
 #include "tests/sim/world/stand_in.h"
 
 #define PHYSICAL_QUEUES_MAX (SIM_STATIC_QUEUES + STATIC_MOVES_MAX)
-#define SILENT_MS           30000u
+#define SILENT_US           (1500 * MS)
 #define INTERRUPTED_US      (2 * SECOND) /* A move that takes longer has met a fault. */
 
 struct message_place {
@@ -23,7 +24,14 @@ struct message_place {
     uint32_t generation, group; /* of its piece */
 };
 
-struct logical_queue {
+/* The owner may store this message again, because it cannot ask that group. */
+struct excuse {
+    uint64_t number;
+    uint32_t owner, asked;
+};
+
+struct followed_queue {
+    struct ring excuses;
     struct ring messages; /* struct message_place, in the order of the offsets */
     uint64_t next_number;
     uint32_t owners;     /* a bit for each group that takes its sends */
@@ -32,11 +40,17 @@ struct logical_queue {
     uint32_t known[SIM_GROUPS_MAX]; /* 1 + the generation of the last piece in each group's mapping */
 };
 
+struct send {
+    struct followed_queue *queue; /* NULL: none */
+    uint64_t number;
+};
+
 struct move_history {
     struct sim_cluster *cluster;
-    struct logical_queue queues[SIM_STATIC_QUEUES];
-    /* The wall clock when the first group last got no answer from the second, about a repetition. */
-    uint64_t unanswered_ms[SIM_GROUPS_MAX][SIM_GROUPS_MAX];
+    struct followed_queue queues[SIM_STATIC_QUEUES];
+    struct send handled; /* An owner is deciding whom to ask about it. */
+    /* by the asking group, its replica, and the group that has left its last question unanswered */
+    uint64_t silent_until_us[SIM_GROUPS_MAX][SIM_REPLICAS_MAX][SIM_GROUPS_MAX];
 };
 
 struct group_monitor {
@@ -45,36 +59,52 @@ struct group_monitor {
     uint64_t ends[PHYSICAL_QUEUES_MAX]; /* The messages before these offsets have been found. */
 };
 
-static const struct message_place *stored_at(const struct logical_queue *q, uint64_t index)
+static const struct message_place *stored_at(const struct followed_queue *q, uint64_t index)
 {
     return ring_at(&q->messages, index);
 }
 
-static uint64_t number_of(const struct message *m)
+static uint64_t number_of(struct str body)
 {
-    return m->body.len == sizeof(uint64_t) ? get_le64((const uint8_t *)m->body.p) : UINT64_MAX;
+    return body.len == sizeof(uint64_t) ? get_le64((const uint8_t *)body.p) : UINT64_MAX;
 }
 
 uint64_t move_history_end(const struct move_history *h, uint32_t queue)
 {
-    const struct logical_queue *q = &h->queues[queue];
+    const struct followed_queue *q = &h->queues[queue];
     return q->messages.count > 0 ? stored_at(q, q->messages.count - 1)->offset + 1 : 0;
 }
 
 /* ---- when a duplicate is allowed ---- */
 
 struct question {
-    uint64_t *unanswered_ms;
+    struct replica *asker;
+    uint32_t asked;
+    struct send send;
     caller_fn done;
     void *arg;
 };
+
+static uint64_t *silence_of(const struct replica *asker, uint32_t asked)
+{
+    return &asker->w->cluster->moves->silent_until_us[asker->w->group][asker->id % SIM_REPLICAS_MAX][asked];
+}
+
+static void excuse(const struct world *w, struct send send, uint32_t asked)
+{
+    if (send.queue)
+        ring_add(&send.queue->excuses, &(struct excuse){send.number, w->group, asked}, sizeof(struct excuse));
+}
 
 static void on_answer(void *arg, int err, const struct remoting_cmd *response)
 {
     struct question q = *(struct question *)arg;
     free(arg);
-    if (err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE || response->code == RC_SYSTEM_BUSY)
-        *q.unanswered_ms = clock_wall_ms();
+    bool has_failed =
+        err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE || response->code == RC_SYSTEM_BUSY;
+    *silence_of(q.asker, q.asked) = has_failed ? q.asker->w->now_us + SILENT_US : 0;
+    if (has_failed)
+        excuse(q.asker->w, q.send, q.asked);
     q.done(q.arg, err, response);
 }
 
@@ -82,25 +112,46 @@ STAND_IN(links_call_sealed);
 void __wrap_links_call_sealed(struct links *links, const char *broker, struct remoting_out *out,
                               struct str body, uint32_t timeout_ms, caller_fn done, void *arg)
 {
-    const struct world *w = ((struct replica *)process_owner(process_running()))->w;
+    struct replica *r = process_owner(process_running());
     if (out->code == STATIC_FIND_REPEAT) {
-        uint32_t asked = cluster_group(w->cluster, broker)->group;
-        struct question q = {&w->cluster->moves->unanswered_ms[w->group][asked], done, arg};
+        const struct sim_cluster *c = r->w->cluster;
+        struct question q = {r, cluster_group(r->w->cluster, broker)->group, c->moves->handled, done, arg};
         done = on_answer;
         arg = mem_copy(&q, sizeof q);
     }
     __real_links_call_sealed(links, broker, out, body, timeout_ms, done, arg);
 }
 
-static bool may_be_duplicate(const struct move_history *h, const struct logical_queue *q,
-                             const struct message_place *again, uint64_t store_ms)
+STAND_IN(deduplication_holds_send);
+bool __wrap_deduplication_holds_send(struct statics *statics, const struct request *req,
+                                     const struct send_request *in, const struct logical_queue *q)
+{
+    const struct replica *r = process_owner(process_running());
+    struct move_history *h = r->w->cluster->moves;
+    h->handled = (struct send){&h->queues[q->id], number_of(in->body)};
+    for (uint32_t asked = 0; asked < h->cluster->count; asked++)
+        if (r->w->now_us < *silence_of(r, asked))
+            excuse(r->w, h->handled, asked);
+    bool holds = __real_deduplication_holds_send(statics, req, in, q);
+    h->handled = (struct send){0};
+    return holds;
+}
+
+static bool is_excused(const struct followed_queue *q, const struct message_place *again, uint32_t asked)
+{
+    for (uint64_t i = 0; i < q->excuses.count; i++) {
+        const struct excuse *e = ring_at(&q->excuses, i);
+        if (e->number == again->number && e->owner == again->group && e->asked == asked)
+            return true;
+    }
+    return false;
+}
+
+static bool may_be_duplicate(const struct followed_queue *q, const struct message_place *again)
 {
     bool may = again->number < q->next_number;
-    for (uint64_t i = 0; may && i < q->messages.count; i++) {
-        const struct message_place *copy = stored_at(q, i);
-        may = copy->number != again->number ||
-              store_ms <= h->unanswered_ms[again->group][copy->group] + SILENT_MS + SIM_AHEAD_MS;
-    }
+    for (uint64_t i = 0; may && i < q->messages.count; i++)
+        may = stored_at(q, i)->number != again->number || is_excused(q, again, stored_at(q, i)->group);
     return may;
 }
 
@@ -108,14 +159,14 @@ static bool may_be_duplicate(const struct move_history *h, const struct logical_
 
 static void on_stored(struct group_monitor *m, const struct static_slot *slot, const struct message *message)
 {
-    struct logical_queue *q = &m->history->queues[slot->logical_id];
-    struct message_place row = {number_of(message),
+    struct followed_queue *q = &m->history->queues[slot->logical_id];
+    struct message_place row = {number_of(message->body),
                                 (uint64_t)slot->piece->first_offset + message->queue_offset,
                                 slot->piece->generation, m->w->group};
     if (q->owners != 1u << m->w->group || row.generation != q->generation)
         world_fail(m->w, "S1: piece %u of queue %u takes a message, although it is sealed", row.generation,
                    slot->logical_id);
-    else if (row.number != q->next_number && !may_be_duplicate(m->history, q, &row, message->store_ms))
+    else if (row.number != q->next_number && !may_be_duplicate(q, &row))
         world_fail(m->w, "S2: queue %u stores message %" PRIu64 " where %" PRIu64 " is next",
                    slot->logical_id, row.number, q->next_number);
     else if (row.offset < move_history_end(m->history, slot->logical_id))
@@ -125,7 +176,8 @@ static void on_stored(struct group_monitor *m, const struct static_slot *slot, c
 }
 
 /* `open` is the group's piece that takes sends, or NULL. */
-static void note_owner(struct world *w, struct logical_queue *q, uint32_t id, const struct static_piece *open)
+static void note_owner(struct world *w, struct followed_queue *q, uint32_t id,
+                       const struct static_piece *open)
 {
     uint32_t self = 1u << w->group;
     if (!open && (q->owners & self)) {
@@ -175,7 +227,7 @@ static void on_apply(void *self, struct replica *r, const struct dl_entry *e)
 /* ---- what clients hear ---- */
 
 /* Returns the index of the first message at this offset or behind it. */
-static uint64_t first_from(const struct logical_queue *q, uint64_t offset)
+static uint64_t first_from(const struct followed_queue *q, uint64_t offset)
 {
     uint64_t index = q->messages.count;
     while (index > 0 && stored_at(q, index - 1)->offset >= offset)
@@ -183,7 +235,7 @@ static uint64_t first_from(const struct logical_queue *q, uint64_t offset)
     return index;
 }
 
-static bool is_at(const struct logical_queue *q, uint64_t index, uint64_t number, uint64_t offset)
+static bool is_at(const struct followed_queue *q, uint64_t index, uint64_t number, uint64_t offset)
 {
     return index < q->messages.count && stored_at(q, index)->number == number &&
            stored_at(q, index)->offset == offset;
@@ -193,7 +245,7 @@ void move_history_acked(struct move_history *h, uint32_t group, uint32_t queue, 
                         uint64_t offset, bool is_repeat)
 {
     struct world *w = &h->cluster->groups[group];
-    const struct logical_queue *q = &h->queues[queue];
+    const struct followed_queue *q = &h->queues[queue];
     uint64_t index = first_from(q, offset);
     if (!is_at(q, index, number, offset)) {
         world_fail(
@@ -210,12 +262,12 @@ void move_history_pulled(struct move_history *h, uint32_t queue, uint64_t offset
                          uint64_t delta, uint64_t next)
 {
     struct world *w = h->cluster->groups;
-    const struct logical_queue *q = &h->queues[queue];
+    const struct followed_queue *q = &h->queues[queue];
     uint64_t index = first_from(q, offset);
     struct message m;
     for (size_t at = 0; at < messages.len; at += m.total_size, index++) {
         if (message_decode((const uint8_t *)messages.p + at, messages.len - at, false, &m) != 0 ||
-            !is_at(q, index, number_of(&m), m.queue_offset + delta)) {
+            !is_at(q, index, number_of(m.body), m.queue_offset + delta)) {
             world_fail(
                 w, "S3: a pull of queue %u from %" PRIu64 " brings another message or offset than was stored",
                 queue, offset);
@@ -237,7 +289,7 @@ void move_history_pulled(struct move_history *h, uint32_t queue, uint64_t offset
 bool move_history_is_waiting(const struct move_history *h, char why[MONITOR_TEXT_MAX])
 {
     for (uint32_t id = 0; id < SIM_STATIC_QUEUES; id++) {
-        const struct logical_queue *q = &h->queues[id];
+        const struct followed_queue *q = &h->queues[id];
         for (uint32_t i = 0; i < h->cluster->count; i++) {
             if (q->owners && q->known[i] == q->generation + 1)
                 continue;
@@ -252,8 +304,10 @@ bool move_history_is_waiting(const struct move_history *h, char why[MONITOR_TEXT
 static void release(void *self)
 {
     struct group_monitor *m = self;
-    for (uint32_t id = 0; m->w->group == 0 && id < SIM_STATIC_QUEUES; id++)
+    for (uint32_t id = 0; m->w->group == 0 && id < SIM_STATIC_QUEUES; id++) {
         ring_release(&m->history->queues[id].messages);
+        ring_release(&m->history->queues[id].excuses);
+    }
 }
 
 void move_history_start(struct sim_cluster *c)

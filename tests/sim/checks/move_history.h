@@ -6,8 +6,8 @@
  *   S3  a consumer gets exactly these messages at these offsets, whichever group it asks and however often they move
  *   S4  once faults end, each move finishes, all groups know the owners, and each queue takes sends and can be read
  *
- * A repeated send may be stored again only if the group of its first copy has failed to answer the owner's question
- * for a repetition, at most 30 s before (broker/cluster/static/deduplication.c).
+ * A repeated send may be stored again only if the group of its first copy does not answer the owner's question about
+ * it, or has left the owner's latest question unanswered at most 1.5 s before (broker/cluster/static/deduplication.c).
  *
  * The checker keeps its own list of each queue's messages, from the groups' committed entries.
  */

@@ -4,9 +4,10 @@
 import os
 import struct
 import sys
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import SEND, run
+from brokers import SEND, run, until
 from static_topics import Cluster
 
 SEND_BATCH, ONCE, AGAIN, BY_BODY = 320, 0x10000, 0x20000, 0x100000
@@ -61,6 +62,20 @@ def a_topic_that_deduplicates_needs_no_flags_and_no_earlier_group(root):
     assert [b.produce(b"new", 0, key(name))["queueOffset"] for name in (2, 3, 2)] == ["10002", "10003", "10002"]
 
 
+def an_earlier_group_is_asked_again_as_soon_as_it_is_back(root):
+    cluster = Cluster(root)
+    cluster.create("a")
+    first = place(cluster.at("a").produce(b"1", 0, key(1), ONCE))
+    cluster.move(0, "a", "b")
+    b, earlier = cluster.at("b"), cluster.groups["a"]
+    earlier.end()
+    b.produce(b"2", 0, key(2), ONCE | AGAIN)
+    earlier.start()
+    cluster.wait()
+    until(lambda: "earlier group answers again" in Path(cluster.groups["b"].replicas[0].log).read_text(), "a probe is answered")
+    assert place(b.produce(b"1", 0, key(1), ONCE | AGAIN)) == first
+
+
 def a_batch_repeats_only_within_its_scope(root):
     cluster = Cluster(root)
     cluster.create("aa")
@@ -75,7 +90,7 @@ def a_batch_repeats_only_within_its_scope(root):
 
 
 TESTS = (a_repetition_gets_the_place_of_the_first_attempt, a_batch_repeats_only_within_its_scope,
-         a_topic_that_deduplicates_needs_no_flags_and_no_earlier_group)
+         a_topic_that_deduplicates_needs_no_flags_and_no_earlier_group, an_earlier_group_is_asked_again_as_soon_as_it_is_back)
 
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in TESTS]))
