@@ -151,11 +151,11 @@ static int check_delay(struct plan *p, const char *broker, int64_t delay_ms, str
     if (rc != 0)
         return rc;
     int64_t max_s;
-    if (!str_is(json_get_str(json_root(doc), "timerWheelEnable"), "true"))
-        rc = err_set(err, ERR_UNSUPPORTED,
-                     "delay: %s has no timers (timerWheelEnable), and would deliver at once", broker);
-    else if (str_to_i64(json_get_str(json_root(doc), "timerMaxDelaySec"), &max_s) &&
-             (delay_ms - 1) / 1000 >= max_s)
+    if (!str_to_i64(json_get_str(json_root(doc), "timerMaxDelaySec"), &max_s) ||
+        str_is(json_get_str(json_root(doc), "timerWheelEnable"), "false"))
+        rc =
+            err_set(err, ERR_UNSUPPORTED, "delay: %s has no timers (timerWheelEnable of RocketMQ 5)", broker);
+    else if ((delay_ms - 1) / 1000 >= max_s)
         rc = err_set(err, ERR_INVALID, "delay: %s allows at most %" PRId64 " s (timerMaxDelaySec)", broker,
                      max_s);
     json_free(doc);

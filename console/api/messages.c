@@ -1,6 +1,8 @@
 /* messages.c - see messages.h. */
 #include "console/api/messages.h"
 
+#include <stdio.h>
+
 #include "admin/messages/inquiry.h"
 #include "admin/messages/jsonl.h"
 #include "common/base/jsonstr.h"
@@ -11,6 +13,7 @@
 #define BUDGET_MAX     1000000
 #define TIME_SHARES    5u /* of requestTimeoutMs: one for searching, one for each replica that is silent */
 #define PREVIEW_BYTES  120u
+#define ELLIPSIS       "\xe2\x80\xa6"
 #define LABEL_BYTES    256u        /* of tags and keys in a list */
 #define PART_BYTES     (64u << 10) /* of a body, in one answer */
 
@@ -21,6 +24,7 @@ struct page {
     messages_extra *extra;
     void *extra_arg;
     int64_t body_from;
+    bool searches_bodies;
 };
 
 struct site messages_site(const struct api_request *rq)
@@ -71,6 +75,18 @@ static void put_summary(struct jw *w, const char *broker, const struct stored *m
         jw_put_cstr(w, "flaw", body->flaw);
 }
 
+/* A binary body has none: one of its properties has matched. */
+static void put_excerpt(struct jw *w, struct content *content, struct str body)
+{
+    struct excerpt excerpt = content_excerpt(content, body, PREVIEW_BYTES);
+    if (!jsonstr_is_text(excerpt.text))
+        return;
+    char text[PREVIEW_BYTES + 2 * sizeof ELLIPSIS];
+    snprintf(text, sizeof text, "%s%.*s%s", excerpt.is_cut_before ? ELLIPSIS : "", (int)excerpt.text.len,
+             excerpt.text.p, excerpt.is_cut_after ? ELLIPSIS : "");
+    jw_put_cstr(w, "excerpt", text);
+}
+
 static void describe_briefly(void *arg, struct jw *w, const char *broker, const struct stored *m)
 {
     const struct page *page = arg;
@@ -79,6 +95,8 @@ static void describe_briefly(void *arg, struct jw *w, const char *broker, const 
     put_summary(w, broker, m, &body);
     if (request_sees_bodies(page->rq))
         jsonl_put_bytes(w, "preview", beginning(body.bytes, PREVIEW_BYTES));
+    if (page->searches_bodies && !body.flaw)
+        put_excerpt(w, page->browse.filter.content, body.bytes);
     if (page->extra)
         page->extra(page->extra_arg, w, broker, m);
     jw_end_object(w);
@@ -144,6 +162,8 @@ static bool read_query(struct api_request *rq, struct browse *b)
     b->budget = BUDGET_DEFAULT;
     int64_t limit = ROWS_DEFAULT;
     if (!request_number(rq, "queueId", 0, INT32_MAX, &f->queue_id) ||
+        !request_number(rq, "minOffset", 0, INT64_MAX, &f->min_offset) ||
+        !request_number(rq, "maxOffset", f->min_offset, INT64_MAX, &f->max_offset) ||
         !request_number(rq, "from", 0, INT64_MAX, &f->begin_ms) ||
         !request_number(rq, "to", f->begin_ms, INT64_MAX, &f->end_ms) ||
         !request_number(rq, "budget", 1, BUDGET_MAX, &b->budget) ||
@@ -151,6 +171,23 @@ static bool read_query(struct api_request *rq, struct browse *b)
         return false;
     b->limit = (uint32_t)limit;
     return true;
+}
+
+/* False: a problem is replied. Who may not see bodies could spell one out by searching. SQL reads only properties. */
+static bool read_content(struct page *page)
+{
+    struct api_request *rq = page->rq;
+    struct content_query query = {.text = request_text(rq, "text", NULL),
+                                  .field = request_text(rq, "field", NULL),
+                                  .sql = request_text(rq, "sql", NULL)};
+    page->searches_bodies = query.text || query.field;
+    if (page->searches_bodies && !needs_bodies(rq))
+        return false;
+    struct err err;
+    int rc = content_compile(&query, &page->browse.filter.content, &err);
+    if (rc != 0)
+        reply_error(rq, &err);
+    return rc == 0;
 }
 
 static bool is_offset_id(const char *text)
@@ -166,6 +203,9 @@ static int search_by_key(struct page *page, struct err *err)
     struct browse *b = &page->browse;
     page->method = "offsetId";
     int rc = !b->cursor && is_offset_id(b->filter.key) ? browse_offset_id(b, b->filter.key, err) : 0;
+    if (b->count > 0 && (b->filter.content || b->filter.min_offset > 0 || b->filter.max_offset < INT64_MAX))
+        return err_set(err, ERR_INVALID,
+                       "an offset id names one message: leave out text, field, sql and offsets");
     if (rc != 0 || b->count > 0)
         return rc;
     page->method = "index";
@@ -202,6 +242,15 @@ void messages_put_missing(struct jw *w, const struct missing *missing)
     jw_end_array(w);
 }
 
+static void put_tally(struct jw *w, const struct scan_tally *tally)
+{
+    jw_put_object(w, "passedOver");
+    for (enum content_verdict verdict = CONTENT_BINARY; verdict < CONTENT_VERDICTS; verdict++)
+        jw_put_i64(w, content_verdict_key(verdict), tally->of[verdict]);
+    jw_end_object(w);
+    jw_put_i64(w, "withoutField", tally->of[CONTENT_NO_FIELD]);
+}
+
 static void write_page(const struct page *page, bool topic_exists, struct jw *w)
 {
     const struct browse *b = &page->browse;
@@ -211,6 +260,7 @@ static void write_page(const struct page *page, bool topic_exists, struct jw *w)
     jw_put_i64(w, "budget", b->budget);
     jw_put_i64(w, "covered", b->covered);
     jw_put_i64(w, "left", b->left);
+    put_tally(w, &b->tally);
     jw_put_bool(w, "complete", !b->next && !b->capped && b->missing.count == 0);
     if (b->capped || !topic_exists)
         jw_put_cstr(w, "why", b->capped ? "capped" : "noSuchTopic");
@@ -234,7 +284,7 @@ void messages_reply_page(struct api_request *rq, const char *topic, messages_ext
     struct page page = {.rq = rq, .extra = extra, .extra_arg = arg};
     bool whole = is_set(rq, "whole");
     begin_page(&page, topic, whole ? describe_wholly : describe_briefly);
-    if ((whole && !needs_bodies(rq)) || !read_query(rq, &page.browse))
+    if ((whole && !needs_bodies(rq)) || !read_query(rq, &page.browse) || !read_content(&page))
         return;
     struct err err;
     int rc = search(&page, !page.browse.filter.key || is_set(rq, "scan"), &err);
@@ -242,6 +292,7 @@ void messages_reply_page(struct api_request *rq, const char *topic, messages_ext
         write_page(&page, rc == 0 || page.browse.missing.count > 0, reply_json(rq));
     else
         reply_error(rq, &err);
+    content_free(page.browse.filter.content);
     browse_release(&page.browse);
 }
 

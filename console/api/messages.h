@@ -1,8 +1,8 @@
 /*
  * messages.h - the API of /messages. All its steps run on a worker.
  *
- * Bytes of a body leave the console in this file only, each time behind request_sees_bodies. No filter looks into
- * bodies: a viewer could spell one out with it.
+ * Bytes of a body leave the console in this file only, each time behind request_sees_bodies. So is every
+ * search in bodies: a viewer could spell one out with it.
  */
 #ifndef CONSOLE_API_MESSAGES_H
 #define CONSOLE_API_MESSAGES_H

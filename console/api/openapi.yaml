@@ -350,6 +350,7 @@ paths:
       description: >
         A key is looked up in the brokers' indexes; without one the topic is read. A page ends at its limit, its
         budget, 2 MiB of rows, 64 MiB read, or a fifth of requestTimeoutMs.
+        `text` and `field` are not for viewers, unless viewerSeesBodies.
         Rows with `whole` are what `mqadmin importMessages` reads.
       parameters:
         - {name: topic, in: query, schema: {type: string}, description: 'without it, all'}
@@ -357,6 +358,11 @@ paths:
         - {name: tag, in: query, schema: {type: string}, description: 'a || b'}
         - {name: broker, in: query, schema: {type: string}, description: 'its name'}
         - {name: queueId, in: query, schema: {type: integer}, description: 'at each broker'}
+        - {name: minOffset, in: query, schema: {type: integer}, description: 'in each queue, this offset or later'}
+        - {name: maxOffset, in: query, schema: {type: integer}, description: 'this offset or earlier'}
+        - {name: text, in: query, schema: {type: string}, description: 'in the body or a property; ignores ASCII case'}
+        - {name: field, in: query, schema: {type: string}, description: 'of a JSON body: order.id=7'}
+        - {name: sql, in: query, schema: {type: string}, description: 'a condition on the properties, as in filters'}
         - {name: from, in: query, schema: {type: integer}, description: 'stored then or later'}
         - {name: to, in: query, schema: {type: integer}, description: 'stored then or earlier'}
         - {name: limit, in: query, schema: {type: integer}, description: 'rows, 1 to 500 (50)'}
@@ -441,6 +447,11 @@ paths:
         - {name: tag, in: query, schema: {type: string}, description: 'a || b'}
         - {name: broker, in: query, schema: {type: string}, description: 'its name'}
         - {name: queueId, in: query, schema: {type: integer}, description: 'at each broker'}
+        - {name: minOffset, in: query, schema: {type: integer}, description: 'in each queue, this offset or later'}
+        - {name: maxOffset, in: query, schema: {type: integer}, description: 'this offset or earlier'}
+        - {name: text, in: query, schema: {type: string}, description: 'in the body or a property; ignores ASCII case'}
+        - {name: field, in: query, schema: {type: string}, description: 'of a JSON body: order.id=7'}
+        - {name: sql, in: query, schema: {type: string}, description: 'a condition on the properties, as in filters'}
         - {name: from, in: query, schema: {type: integer}, description: 'stored then or later'}
         - {name: to, in: query, schema: {type: integer}, description: 'stored then or earlier'}
         - {name: limit, in: query, schema: {type: integer}, description: 'rows, 1 to 500 (50)'}
@@ -1353,13 +1364,23 @@ components:
       items: {required: [broker, detail], properties: {broker: {type: string}, detail: {type: string}}}
     Messages:
       type: object
-      required: [method, scanned, budget, covered, left, complete, next, head, missing, rows]
+      required: [method, scanned, budget, covered, left, passedOver, withoutField, complete, next, head, missing, rows]
       properties:
         method: {enum: [scan, index, offsetId]}
         scanned: {type: integer}
         budget: {type: integer}
         covered: {type: integer, description: 'by this page: messages of a scan, topics of the index'}
         left: {type: integer, description: 'the same, for later pages'}
+        passedOver:
+          type: object
+          description: Messages of this page whose bodies `text` or `field` could not search, by cause.
+          required: [binary, huge, noJson, undecodable]
+          properties:
+            binary: {type: integer}
+            huge: {type: integer}
+            noJson: {type: integer}
+            undecodable: {type: integer}
+        withoutField: {type: integer, description: 'JSON bodies of this page that lack the path of `field`'}
         complete: {type: boolean, description: 'the last page, and no broker group is missing'}
         why: {enum: [noSuchTopic, capped], description: 'capped: 64 hits, and RocketMQ never gives more'}
         next: {type: string, nullable: true}
@@ -1401,6 +1422,7 @@ components:
         propertiesBase64: {type: string}
         preview: {type: string}
         previewBase64: {type: string}
+        excerpt: {type: string, description: 'the body around the match of `text` or `field`, with … where it is cut'}
         part: {type: string}
         partBase64: {type: string}
         body: {type: string}

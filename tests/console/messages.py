@@ -20,6 +20,20 @@ PICTURES = os.environ.get("PICTURES")
 LOOKS = {"": {}, "-zh-dark": {"language": "zh", "theme": "dark"}, "-narrow": {"width": 420}}
 ORDER = b'{"order":9007199254740993%03d,"amount":10.50,"currency":"CNY","items":[{"sku":"tea-oolong","count":2}],"gift":false}'
 ORDERS, HERO = 70, 12
+# Each page of a search is small, and all but the first wait until the test lets them go.
+SLOW_PAGES = """
+    const send = fetch;
+    window.held = [];
+    window.fetch = async (address, options) => {
+        const url = new URL(address, location);
+        if (!window.held || !url.searchParams.has('text'))
+            return send(address, options);
+        if (url.searchParams.has('next'))
+            await new Promise(release => held.push(release));
+        url.searchParams.set('budget', 1);
+        return send(url, options);
+    };
+"""
 FIELD = ".message-search input"
 
 
@@ -65,7 +79,7 @@ def live_a_life(shop, port):
 def prepare(root):
     first, second = post.start(root, messageDelayLevel="1s", serverChannelMaxIdleTimeSeconds=3600)
     shop = Post(first.port)
-    for topic in "Orders", "Odd", "Texts":
+    for topic in "Orders", "Odd", "Texts", "Tickets":
         shop.make(topic)
     Post(second.port).make("Orders")
     for number in range(ORDERS):
@@ -126,6 +140,90 @@ def check_search(page, root):
     picture(page, "messages-empty")
 
 
+def offsets(page):
+    return [int(row["queueOffset"]) for row in page.rows("messages")]
+
+
+def check_contents(page, shop, root):
+    """A ticket has an order number, which is no key."""
+    number = f"9007199254740993{HERO:03}"
+    page.go("/messages")
+    search(page, number)
+    page.sees(f"with the id or key “{number}”")
+    page.find("datalist option[value=Orders]")
+    picture(page, "find-topic")
+    page.type(".topic-chooser input", "Orders\n")
+    page.sees(number, "mark")
+    assert [(row["queueId"], row["queueOffset"]) for row in page.rows("messages")] == [("broker-a / 0", str(HERO))]
+    picture(page, "find-hit")
+    assert [m["msgId"] for m in exported(page, root, "Export all")] == [name_of(HERO)]
+
+    page.go("/topics/Tickets?tab=messages")
+    for body in b'{"name":"Ann Smith","id":7}', '{"name":"张三","id":8}'.encode("gbk"), b"\0\1", b"ann smith has called", b"{}":
+        shop.mail("Tickets", body, KEYS="called" if b"id" in body else "none", size=len(body))
+    for words, hits in {"Ann Smith": [3, 0], "张三": [1], "field:name=Ann Smith after:1h": [0], '"id":8': [1], "text：SMITH": [3, 0],
+                        "sql:size < 3 OR KEYS = 'x y' queue:0": [4, 2], "called": [1, 0]}.items():
+        search(page, words)
+        page.until(lambda: sorted(offsets(page), reverse=True) == hits, f"{words} finds {hits}")
+    page.click("Search the bodies")
+    page.sees("called", "mark")
+    search(page, "field:id=9")
+    for text in "No message found", "Messages\n5", "Passed over\n1 binary · 1 not JSON", "Without that field\n1":
+        page.sees(text)
+    picture(page, "find-nothing")
+    for words, refusal in {"tag: paid": "“tag:” cannot be read", "text: after:1h": "“text:” cannot be read", "offset:9-8": "cannot be read",
+                           "sql:size >": "That cannot be done"}.items():
+        search(page, words)
+        page.sees(refusal)
+    page.quiet(but="400")
+
+
+def check_stop_and_continue(page):
+    page.go("/messages")
+    page.run(SLOW_PAGES)
+    search(page, "topic:Orders text:tea-oolong")
+    page.until(lambda: page.run("return held.length") == 1, "it goes on by itself")
+    first = len(page.until(lambda: page.rows("messages"), "the first hits"))
+    page.sees(f"newest {first} of {ORDERS}")
+    picture(page, "find-running")
+    page.click("Stop")
+    page.run("held.pop()()")
+    page.until(lambda: len(page.rows("messages")) > first, "the page that was under way")
+    page.sees("Go on")
+    assert page.run("return held.length") == 0
+    page.run("held = null")
+    for total in len(page.rows("messages")) + 50, ORDERS:  # It pauses after 50 new hits.
+        page.click("Go on")
+        shows(page, total)
+    page.sees(f"Searched {ORDERS} messages, to the end")
+
+
+def check_offsets(page):
+    page.go("/topics/Orders?tab=messages")
+    page.click("Go to offset")
+    page.type("[name=offset]", "15")
+    picture(page, "offset-dialog")
+    page.click("Show")
+    for button, wanted in (None, range(15, 65)), ("Later", range(65, ORDERS)), ("Earlier", range(15, 65)), ("Earlier", range(15)):
+        if button:
+            page.click(button)
+        page.until(lambda: offsets(page) == list(wanted), f"the offsets {wanted}")
+    picture(page, "offsets")
+    search(page, "queue:0 offset:1,000")
+    page.sees("Offset\n1,000", ".nothing")
+    search(page, f"queue:0 offset:{HERO}")
+    shows(page, 1)
+    page.find("[data-field=msgId] a").click()
+    page.click(f"broker-a, queue 0, offset {HERO}")
+    page.until(lambda: offsets(page)[:1] == [HERO - 5], "its neighbours")
+    page.go("/groups/points")
+    page.click(str(HERO + 1), "[data-field=consumerOffset]")
+    page.until(lambda: offsets(page)[:1] == [HERO + 1], "what the group reads next")
+    page.go("/topics")
+    page.until(lambda: any(row["name"] == "Orders" and row["bytes"].endswith(" KiB") for row in page.rows("topics")), "the size")
+    picture(page, "topics")
+
+
 def check_message(page, shop):
     page.go(f"/messages/{name_of(HERO)}?topic=Orders")
     for lane, text in {"producer": "Success", "broker": "On a majority", "billing": "Dead letter", "shipping": "Consumed",
@@ -169,6 +267,9 @@ def check_dead_letters(page, shop, root):
     assert [m["msgId"] for m in exported(page, root, "Export selected")] == [name_of(61)]
     page.click("Resend")
     confirm(page, "Resend 1 dead letter")
+    search(page, "tag:paid text:993035")
+    page.sees("993035", "mark")
+    assert "Resend matching" not in page.text()  # It would resend all with that tag.
     search(page, "tag:paid")
     page.click("Resend matching")
     picture(page, "dead-letters-plan")
@@ -269,6 +370,7 @@ def check_viewer_with_dead_broker(page, replica):
     page.find(".frame")
     page.look(language="zh")
     for address, text in {"/messages?q=topic:Orders": "缺少 broker-b", f"/messages/{name_of(HERO)}": "不能查看消息体",
+                          "/messages?q=topic:Orders text:CNY": "不能搜索消息体", "/messages?q=topic:Orders sql:a = 1": "已搜索的部分中没有消息",
                           "/dead-letters": "缺少 broker-b", "/dead-letters?group=billing": "order-12"}.items():
         page.go(address)
         page.sees(text)
@@ -279,6 +381,9 @@ def pages_of_messages(root):
     shop, second = prepare(root)
     with Browser(console.Console(root, webDir=WEB, requestTimeoutMs=post.PATIENT_MS).start()) as page:
         check_search(page, root)
+        check_contents(page, shop, root)
+        check_stop_and_continue(page)
+        check_offsets(page)
         check_message(page, shop)
         check_dead_letters(page, shop, root)
         check_tail_and_odd_bytes(page, shop)

@@ -120,7 +120,7 @@ def good_gets(api):
         "/topics/{topic}/sample": place,
         "/history": {"series": "in,group:invoicing:lag"},
         "/search": {"q": "in"},
-        "/messages": {"topic": "Orders"},
+        "/messages": {"topic": "Orders", "text": "order"},
         "/dead-letters/{group}": {"group": "mailer"},
         "/dead-letters/{group}/messages": {"group": "mailer"},
         "/plans/{id}": {"id": waiting},

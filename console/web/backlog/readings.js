@@ -1,6 +1,7 @@
 // Consumer management. A reading is one group on one topic: a card with its totals and, queue by queue, RocketMQ's
 // seven columns and ours. The page of a topic shows one for each group, the page of a group one for each topic.
 
+import {queueAddress} from '../messages/terms.js';
 import {query, setQuery, withQuery} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
 import {SECOND, count, duration, rate, shortTime, time} from '../parts/format.js';
@@ -91,12 +92,14 @@ function queueColumns(reading) {
     const diff = queue => queue.diff === null ? null
         : h('.inline.measure', h('b', count(queue.diff)), bar(queue.diff / greatest, alarmTone(queue)));
     const client = queue => queue.client ? name(queue.client) : unknown(queue.why ?? 'noPull');
+    const nextMessages = ({broker, queueId, consumerOffset: offset, diff: waiting}) => offset === null ? null
+        : waiting > 0 ? link(queueAddress(reading.topic, broker, queueId, offset), count(offset)) : count(offset);
     return [
         cells.nameColumn('broker'),
         numberColumn('queueId', String, {cell: queue => queue.queueId}),
         column('client', {cell: client, grow: true}),
         numberColumn('brokerOffset'),
-        numberColumn('consumerOffset'),
+        numberColumn('consumerOffset', count, {cell: nextMessages}),
         numberColumn('diff', count, {cell: diff}),
         numberColumn('lastTimestamp', time,
             {hint: t('hint.lastTimestamp'), cell: lastTime, text: ({lastTimestamp: at}) => at ? time(at) : null}),

@@ -1,12 +1,15 @@
 // The search field and what it finds: shared by the page Messages, a topic's tab, and the dead letters of a group.
 
-import {path, query, setQuery} from '../parts/address.js';
+import {path, query, setQuery, withQuery} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
-import {SECOND, bytes, exactTime, shortTime, time} from '../parts/format.js';
+import {dialog} from '../parts/dialog.js';
+import {SECOND, bytes, count, exactTime, shortTime, time} from '../parts/format.js';
 import {icon} from '../parts/icons.js';
-import {badge, button, card, empty, facts, failure, loading, name, notice, unknown} from '../parts/kit.js';
+import {
+    badge, button, card, empty, facts, failure, field as labelled, loading, name, notice, ready, unknown,
+} from '../parts/kit.js';
 import {openPlan} from '../parts/plan.js';
-import {redraw, remember} from '../parts/screen.js';
+import {once, redraw, remember} from '../parts/screen.js';
 import {needs, session} from '../parts/session.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
@@ -15,9 +18,11 @@ import {t} from '../parts/words.js';
 import {hex} from './body.js';
 import {fromBase64, labelOf, readGbk} from './charset.js';
 import {Search} from './search.js';
-import {readTerms, withRange} from './terms.js';
+import {OFFSETS_SHOWN, queueTerms, readTerms, withOffsets, withPhraseAsText, withRange} from './terms.js';
 
 const BARS = 48;
+const CHARACTERS_BEFORE_MATCH = 14;
+const SUGGESTED_TOPICS = 200;
 const DEAD_PREFIX = '%DLQ%';
 
 let round = 0;
@@ -41,22 +46,51 @@ export function searchField(placeholder, ...actions) {
         button(t('shell.search'), null, {kind: 'primary', submit: true}), actions);
 }
 
-/** draw(search) for the words in the address, together with the parameters that the page has `fixed`. */
+/**
+ * draw(search) for the words in the address, together with the parameters that the page has `fixed`. In a topic, a
+ * phrase that is no id or key is then looked for in bodies and properties.
+ */
 export function searching({source = '/messages', fixed, tails}, draw) {
-    const {parameters, wrong} = readTerms(query('q'));
+    const {parameters, phrase, wrong} = readTerms(query('q'));
     if (wrong)
         return notice('warn', t('find.wrongTerm', {word: wrong}));
     const all = {...parameters, ...fixed};
     if (!all.topic && !all.key)
-        return notice('warn', t('find.needsTopic'));
-    const search = remember(`search ${round} ${tails} ${all.topic} ${query('q')}`,
-        () => new Search(source, all, tails), old => old.end());
+        return topicChooser(t('find.needsTopic'));
+    if ((all.text || all.field) && !session.seesBodies)
+        return notice('warn', t('find.needsBodies'));
+    const begin = asked => remember(`search ${round} ${tails} ${all.topic} ${asked.key} ${query('q')}`,
+        () => new Search(source, asked, tails), old => old.end());
+    const {key, ...others} = all;
+    const mayBeText = Boolean(phrase) && !all.text && session.seesBodies;
+    const byKey = begin(all);
+    const hasNoKey = mayBeText && !tails && byKey.page && !byKey.page.next && !byKey.page.why
+        && byKey.rows.length === 0;
+    const search = hasNoKey && all.topic ? begin({...others, text: key}) : byKey;
+    const asText = () => setQuery({q: withPhraseAsText(query('q'))});
     return [
         search.error && failure(search.error),
         missingNotice(search.missing),
         search.page?.why === 'capped' && notice('warn', t('find.capped')),
+        hasNoKey && !all.topic && topicChooser(t('find.noKey', {phrase})),
+        mayBeText && all.topic && search === byKey && (tails || byKey.rows.length > 0) && notice('plain', h('.row.offer',
+            t('find.byKey'), h('.actions', button(t('find.inBodies'), asText, {kind: 'small'})))),
         search.page ? draw(search) : !search.error && loading(),
     ];
+}
+
+// Bodies are searched topic by topic. Those with the newest messages are suggested.
+function topicChooser(text) {
+    const topics = once(withQuery('/topics', {sort: '-lastMessageAt', fields: 'messages', limit: SUGGESTED_TOPICS}));
+    const onsubmit = event => {
+        event.preventDefault();
+        setQuery({q: `topic:${event.currentTarget.elements.topic.value.trim()} ${query('q')}`});
+    };
+    return notice('info', h('form.row.offer.topic-chooser', {onsubmit}, text, h('.actions',
+        h('input', {name: 'topic', list: 'topics', required: true, autocomplete: 'off', spellcheck: 'false',
+            placeholder: t('column.topic'), 'aria-label': t('column.topic')}),
+        h('datalist', {id: 'topics'}, topics.data?.rows.map(row => h('option', {value: row.name}))),
+        button(t('find.inTopic'), null, {submit: true}))));
 }
 
 export function missingNotice(missing) {
@@ -103,61 +137,118 @@ function previewOf({preview, previewBase64, size}) {
 // Ids of one sender differ at their end.
 const shortId = id => id.length > 18 ? `${id.slice(0, 4)}…${id.slice(-12)}` : id;
 
-function columnsOf(showsTopic, more) {
+// The server's excerpt has the match in its middle, which a narrow column would cut off.
+function excerptCell(excerpt, {text, field}) {
+    const wanted = text ?? field.slice(field.indexOf('=') + 1).trim();
+    const lower = letters => letters.replace(/[A-Z]+/g, run => run.toLowerCase());
+    const at = wanted ? lower(excerpt).indexOf(lower(wanted)) : -1;
+    if (at < 0)
+        return h('code.muted', excerpt);
+    const before = [...excerpt.slice(0, at)];
+    return h('code.muted', before.length > CHARACTERS_BEFORE_MATCH && '…',
+        before.slice(-CHARACTERS_BEFORE_MATCH).join(''),
+        h('mark', excerpt.slice(at, at + wanted.length)), excerpt.slice(at + wanted.length));
+}
+
+// A narrow window keeps what was asked for: the match, or else the ids.
+function columnsOf(parameters, more) {
+    const inBodies = Boolean(parameters.text ?? parameters.field);
     const label = (field, title) => ({field, title, value: row => labelOf(row, field),
         cell: row => name(labelOf(row, field))});
+    const queueOf = row => `${row.brokerName} / ${row.queueId}`;
+    const content = row => !session.seesBodies ? unknown('noBodies')
+        : row.excerpt ? excerptCell(row.excerpt, parameters) : h('code.muted', previewOf(row));
+    const others = [
+        {field: 'msgId', title: t('message.id'),
+            cell: row => h('a.mono', {href: addressOf(row), title: row.msgId}, shortId(row.msgId))},
+        !parameters.topic && label('storedIn', t('column.topic')),
+        label('tags', t('message.tag')),
+        label('keys', t('message.keys')),
+        ...more ?? [{field: 'size', title: t('message.size'), number: bytes, minor: true}],
+    ];
     return [
         {field: 'storeTimestamp', title: t('message.stored'), text: row => exactTime(row.storeTimestamp),
             cell: row => h('time', stamp(row.storeTimestamp))},
-        {field: 'msgId', title: t('message.id'),
-            cell: row => h('a.mono', {href: addressOf(row), title: row.msgId}, shortId(row.msgId))},
-        showsTopic && label('storedIn', t('column.topic')),
-        label('tags', t('message.tag')),
-        label('keys', t('message.keys')),
-        ...more ?? [{field: 'size', title: t('message.size'), number: bytes}],
-        {field: 'preview', title: t('message.firstBytes'), grow: true, minor: true, sortable: false, value: previewOf,
-            cell: row => session.seesBodies ? h('code.muted', previewOf(row)) : unknown('noBodies')},
+        {field: 'queueId', title: t('column.queueId'), value: queueOf, cell: row => name(queueOf(row)),
+            minor: inBodies},
+        {field: 'queueOffset', title: t('message.offset'), number: true, minor: inBodies},
+        ...others.filter(Boolean).map(column => ({minor: inBodies, ...column})),
+        {field: 'preview', title: t(inBodies ? 'message.match' : 'message.firstBytes'), grow: true, minor: !inBodies,
+            sortable: false, value: row => row.excerpt ?? previewOf(row), cell: content},
     ];
 }
 
-function progress(search) {
-    const {page: {method, left, next, budget}, covered, skipped, busy} = search;
-    if (search.tails)
-        return h('.row', badge('good', t('shell.live')),
-            t(skipped ? 'find.tailSkipped' : 'find.tailing', {n: skipped}));
-    return h('.row.progress', bar(next ? covered / (covered + left) : 1),
-        t(`covered.${method}`, {covered, total: covered + left}),
-        next && h('.actions', t('find.budget', {budget}),
-            button(t('find.goOn'), () => search.goOn(), {kind: 'small', refused: busy && t('shell.loading')})));
+function passedOverText({passedOver}) {
+    return Object.entries(passedOver).filter(([, n]) => n > 0).map(([cause, n]) => t(`passedOver.${cause}`, {n}))
+        .join(' · ');
 }
 
-function nothingFound({parameters: {topic, key, tag, broker, queueId, from, to}, page, tails}) {
+function progress(search) {
+    const {page: {method, left, next}, covered, skipped, running} = search;
+    const bodies = passedOverText(search);
+    const passedOver = bodies && h('span.toned.warn', t('find.passedOver', {bodies}));
+    if (search.tails)
+        return h('.row', badge('good', t('shell.live')),
+            t(skipped ? 'find.tailSkipped' : 'find.tailing', {n: skipped}), passedOver);
+    return h('.row.progress', bar(next ? covered / (covered + left) : 1),
+        t(method === 'scan' && search.isComplete ? 'find.searchedAll' : `covered.${method}`,
+            {covered, total: covered + left}),
+        passedOver,
+        next && h('.actions', running ? button(t('find.stop'), () => search.stop(), {kind: 'small', icon: 'pause'})
+            : button(t('find.goOn'), () => search.goOn(), {kind: 'small', icon: 'play'})));
+}
+
+function nothingFound(search) {
+    const {parameters, page, tails, running, covered, withoutField} = search;
+    const {topic, key, text, field, sql, tag, broker, queueId, minOffset, maxOffset, from, to} = parameters;
     if (page.why === 'noSuchTopic')
         return empty(t('find.noSuchTopic'), topic);
     if (tails)
         return empty(t('find.waiting'), null, {icon: 'messages'});
+    if (running)
+        return empty(t('find.running'));
     const range = `${from ? time(from) : '…'} – ${to ? time(to) : t('life.now')}`;
-    const checks = [page.next && 'budget', key && 'key', tag && 'tag', (from || to) && 'clock', 'parked', 'expired'];
+    const bodies = passedOverText(search);
+    const checks = [page.next && 'stopped', key && 'key', text && 'text', field && 'field', sql && 'sql', tag && 'tag',
+        minOffset >= 0 && 'offset', (from || to) && 'clock', 'parked', 'expired'];
     return [
-        empty(t(page.complete ? 'find.nothing' : 'find.nothingYet')),
+        empty(t(search.isComplete ? 'find.nothing' : 'find.nothingYet')),
         h('.columns.nothing',
             h('div', h('h3', t('find.searched')), facts([
                 [t('column.topic'), topic ?? t('find.allTopics')],
                 key && [t('find.idOrKey'), h('code', key)],
+                ...Object.entries({text, field, sql})
+                    .map(([code, value]) => value && [t(`find.${code}`), h('code', value)]),
                 tag && [t('message.tag'), tag],
                 broker && [t('column.broker'), broker],
                 queueId >= 0 && [t('column.queueId'), queueId],
+                minOffset >= 0 && [t('message.offset'), [...new Set([minOffset, maxOffset])].map(count).join(' – ')],
                 [t('message.stored'), from || to ? range : t('find.anyTime')],
+                page.method === 'scan' && [t('column.messages'), count(covered)],
+                bodies && [t('find.notSearched'), bodies],
+                withoutField > 0 && [t('find.withoutField'), count(withoutField)],
             ])),
             h('div', h('h3', t('find.check')),
                 h('ul', checks.filter(Boolean).map(code => h('li', t(`check.${code}`)))))),
     ];
 }
 
-function commandOf({topic, key, tag = '*', from = 0, to}) {
+function commandOf({topic, key, text, field, sql, tag = '*', minOffset, from = 0, to}) {
+    if (text || field || sql || minOffset >= 0)
+        return null;
     const verb = topic
         && (key ? command`queryMsgByKey -t ${topic} -k ${key}` : command`printMsg -t ${topic} -s ${tag}`);
     return verb && [verb, from && `-b ${from}`, to && `-e ${to}`].filter(Boolean).join(' ');
+}
+
+function offsetPager({minOffset, maxOffset}) {
+    const turn = (text, refused, ...range) =>
+        button(text, () => setQuery({q: withOffsets(query('q'), ...range)}), {refused});
+    return minOffset >= 0 && [
+        turn(t('find.earlier'), minOffset === 0 && t('find.atStart'),
+            Math.max(0, minOffset - OFFSETS_SHOWN), minOffset - 1),
+        turn(t('find.later'), null, maxOffset + 1),
+    ];
 }
 
 function exportButton(search, text, rows) {
@@ -178,15 +269,37 @@ export function resendButton(rows) {
         options(rows.length > 1 ? t('find.oneAtATime') : storedIn !== rows[0].topic && t('message.isRetry')));
 }
 
+// The progress stands above the rows, so that new hits do not push Stop out of sight.
 export function messageTable(search, {columns, actions} = {}) {
-    const {rows, parameters} = search;
+    const {rows, parameters, page} = search;
     return table({
         id: 'messages', title: t('find.found', {n: rows.length}), rows, key: row => row.offsetMsgId, href: addressOf,
-        sort: '-storeTimestamp', columns: columnsOf(!parameters.topic, columns), command: commandOf(parameters),
+        sort: parameters.minOffset >= 0 && !page.next ? 'queueOffset' : '-storeTimestamp',
+        columns: columnsOf(parameters, columns), command: commandOf(parameters),
         selection: ticked => [resendButton(ticked), exportButton(search, t('find.exportSelected'), ticked)],
-        actions: rows.length > 0 && [actions, exportButton(search, t('find.exportAll'))],
-        empty: nothingFound(search), footer: search.page.why !== 'noSuchTopic' && progress(search),
+        actions: [offsetPager(parameters), rows.length > 0 && [actions, exportButton(search, t('find.exportAll'))]],
+        above: () => page.why !== 'noSuchTopic' && h('.search-status', progress(search)), empty: nothingFound(search),
     });
+}
+
+function askForOffset(topic) {
+    const number = (id, title, value) =>
+        labelled(title, h('input', {name: id, type: 'number', min: 0, required: true, value}));
+    const {parameters: now = {}} = readTerms(query('q'));
+    dialog(close => ({
+        title: t('find.toOffset'),
+        body: ready(once(path`/topics/${topic}`), ({brokers}) => [
+            labelled(t('column.broker'), h('select', {name: 'broker'},
+                brokers.map(broker => h('option', {value: broker, selected: broker === now.broker}, broker)))),
+            h('.form-pair', number('queueId', t('column.queueId'), now.queueId ?? 0),
+                number('offset', t('message.offset'))),
+        ]),
+        actions: [button(t('plan.cancel'), close), button(t('find.show'), null, {kind: 'primary', submit: true})],
+        onsubmit: ({broker, queueId, offset}) => {
+            setQuery({q: broker && queueTerms(broker, Number(queueId), Number(offset)), tail: null});
+            close();
+        },
+    }));
 }
 
 /** The tab Messages of a topic. */
@@ -194,5 +307,8 @@ export function topicMessages(topic) {
     const tails = Boolean(query('tail'));
     const toggle = button(t(tails ? 'find.stopTail' : 'find.tail'), () => setQuery({tail: tails ? null : 1}),
         {icon: tails ? 'pause' : 'play'});
-    return [searchField(t('find.hintInTopic'), toggle), searching({fixed: {topic}, tails}, messageTable)];
+    return [
+        searchField(t('find.hintInTopic'), button(t('find.toOffset'), () => askForOffset(topic)), toggle),
+        searching({fixed: {topic}, tails}, messageTable),
+    ];
 }

@@ -1,4 +1,5 @@
-// A search for messages that goes on page by page, follows a topic's end, or ends in a file.
+// A search for messages that goes on page by page, follows a topic's end, or ends in a file. It pauses when it has
+// a screenful of new hits, is stopped, or fails; the cursor of its last page lets it continue.
 //
 // It does not use the event stream, which would read the same messages from the brokers each second. A tail asks for
 // what came after the `head` of its last answer: a quiet topic costs no reading at all.
@@ -9,6 +10,8 @@ import {SECOND} from '../parts/format.js';
 import {redraw} from '../parts/screen.js';
 import {t} from '../parts/words.js';
 
+const PAUSE_ROWS = 50;
+const LATER_PAGE_MESSAGES = 200000;     // The first page has the server's smaller budget, to show something soon.
 const TAIL_ROWS = 100;
 const EXPORT_PAGE_ROWS = 500;
 const EXPORT_MAX_CHARACTERS = 256 * 2 ** 20;
@@ -20,10 +23,13 @@ export class Search {
     rows = [];
     covered = 0;
     skipped = 0;    // by a tail that cannot keep up
+    passedOver = {};    // bodies that could not be searched, by cause
+    withoutField = 0;
     missing = [];
     page = null;    // the last answer
     error = null;
-    busy = false;
+    busy = false;   // a request is under way
+    running = false;
     exported = null;
 
     constructor(path, parameters, tails) {
@@ -34,24 +40,48 @@ export class Search {
 
     end() {
         clearInterval(this.timer);
-        this.ended = true;
+        Object.assign(this, {ended: true, running: false});
+    }
+
+    /** Everything was searched, at all broker groups. */
+    get isComplete() {
+        return Boolean(this.page?.complete) && this.missing.length === 0;
+    }
+
+    /** The page that is under way still counts. */
+    stop() {
+        this.running = false;
+        redraw();
     }
 
     async goOn() {
+        Object.assign(this, {running: true, pauseAt: this.rows.length + PAUSE_ROWS});
+        redraw();
         if (this.busy)
             return;
         this.busy = true;
-        redraw();
-        this.error = await (this.tails ? this.#readNewer() : this.#readOlder()).catch(error => error);
+        while (this.running) {
+            this.error = await (this.tails ? this.#readNewer() : this.#readOlder()).catch(error => error);
+            if (this.tails || this.error || !this.page.next || this.rows.length >= this.pauseAt)
+                this.running = false;
+            redraw();
+        }
         this.busy = false;
-        redraw();
     }
 
     async #readOlder() {
-        this.page = await get(this.path, {...this.parameters, next: this.page?.next});
+        const budget = this.page && LATER_PAGE_MESSAGES;
+        this.page = await get(this.path, {...this.parameters, next: this.page?.next, budget});
         this.rows = unique([...this.rows, ...this.page.rows]);
         this.covered += this.page.covered;
-        this.missing = [...this.missing, ...this.page.missing];
+        this.missing = [...new Map([...this.missing, ...this.page.missing].map(row => [row.broker, row])).values()];
+        this.#countPassedOver();
+    }
+
+    #countPassedOver() {
+        for (const [cause, n] of Object.entries(this.page.passedOver))
+            this.passedOver[cause] = (this.passedOver[cause] ?? 0) + n;
+        this.withoutField += this.page.withoutField;
     }
 
     async #readNewer() {
@@ -60,6 +90,7 @@ export class Search {
         this.rows = unique([...this.page.rows, ...this.rows]).slice(0, TAIL_ROWS);
         this.skipped += since ? this.page.left : 0;
         this.missing = this.page.missing;
+        this.#countPassedOver();
     }
 
     /** Saves these rows, or all that match, as JSON lines, oldest first. A file that lacks some is never written. */
@@ -87,7 +118,8 @@ export class Search {
     async* #wholeMessages(questions) {
         for (const question of questions) {
             for (let page = null; !page?.complete;) {
-                page = await get(this.path, {...question, whole: true, limit: EXPORT_PAGE_ROWS, next: page?.next});
+                page = await get(this.path,
+                    {...question, whole: true, limit: EXPORT_PAGE_ROWS, budget: LATER_PAGE_MESSAGES, next: page?.next});
                 if (this.ended || page.missing.length > 0 || page.why)
                     throw new Error(t('find.exportPartial'));
                 yield* page.rows;

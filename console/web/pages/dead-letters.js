@@ -15,6 +15,9 @@ import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
+// The plan knows no others, and would resend more than the search shows. Such hits are ticked instead.
+const RESEND_FILTERS = ['tag', 'key', 'from', 'to', 'broker', 'queueId'];
+
 const addressOf = ({group}) => withQuery('/dead-letters', {group});
 const none = () => empty(t('dead.none'), t('dead.meaning'), {icon: 'deadLetters'});
 
@@ -104,11 +107,13 @@ function lastError({lastError: error}) {
 
 function letterTable(search, sums) {
     const {topic, ...filters} = search.parameters;
+    const names = Object.keys(filters);
     const isStale = !query('q') && sums.lastAt > search.rows[0]?.storeTimestamp;
     return messageTable(search, {
         actions: [
             isStale && button(t('dead.showNew'), searchAgain, {icon: 'up'}),
-            Object.keys(filters).length > 0 && search.page.method !== 'offsetId'
+            names.length > 0 && names.every(each => RESEND_FILTERS.includes(each))
+                && search.page.method !== 'offsetId'
                 && resendButton(t('dead.resendMatching'), {...filters, group: sums.group}, sums, {icon: 'send'}),
         ],
         columns: [

@@ -4,6 +4,7 @@ import {bodyCard, partStarts} from '../messages/body.js';
 import {labelOf, propertiesOf} from '../messages/charset.js';
 import {eventName, fateBadge, fateReason, lasting, lifeDrawing, resultName, worstFirst} from '../messages/life.js';
 import {resendButton, stamp} from '../messages/results.js';
+import {queueAddress} from '../messages/terms.js';
 import {path, query, withQuery} from '../parts/address.js';
 import {exactTime} from '../parts/format.js';
 import {button, card, facts, heading, link, name, notice, ready, tabs} from '../parts/kit.js';
@@ -15,6 +16,7 @@ import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
+const EARLIER_SHOWN = 5;        // messages before this one, in the list that its place leads to
 const LIVE_MAX_BYTES = 65536;   // each look at a life has the brokers read all copies of the message
 
 export default function messagePage({id}) {
@@ -66,12 +68,14 @@ function remarks({events, groups, unknown, unknownCodes}) {
 
 function aboutCards(message) {
     const topicLink = topic => link(path`/topics/${topic}?tab=messages`, topic);
+    const {storedIn, brokerName, queueId, queueOffset} = message;
+    const neighbours = queueAddress(storedIn, brokerName, queueId, Math.max(0, queueOffset - EARLIER_SHOWN));
     const properties = propertiesOf(message).sort();
     return h('.stack',
         card({title: t('message.about')}, facts([
             [t('column.topic'), topicLink(message.storedIn)],
             message.topic && message.topic !== message.storedIn && [t('message.firstTopic'), topicLink(message.topic)],
-            [t('message.place'), t('message.placeValue', message)],
+            [t('message.place'), link(neighbours, t('message.placeValue', message))],
             [t('message.offsetId'), h('code', message.offsetMsgId)],
             [t('message.born'), `${exactTime(message.bornTimestamp)} · ${message.bornHost}`],
             [t('message.stored'), `${exactTime(message.storeTimestamp)} · ${message.storeHost}`],

@@ -1,4 +1,4 @@
-// Where is my message? One field takes any id, a key, or a topic with filters.
+// Where is my message? One field takes any id, a key, or a topic with a text and filters.
 
 import {hitsCard, messageTable, searchField, searching} from '../messages/results.js';
 import {query} from '../parts/address.js';
@@ -9,10 +9,14 @@ import {t} from '../parts/words.js';
 const EXAMPLES = {
     id: '7F00000100002A9F00000000000A41C2',
     key: 'order-20417',
+    text: 'topic:Orders text:Ann Smith',
+    field: 'topic:Orders field:order.id=20417',
+    sql: "topic:Orders sql:region = 'east' AND amount > 100",
     topic: 'topic:Orders',
     tag: 'topic:Orders tag:paid after:10m',
     range: 'topic:Orders after:14:30 before:14:35',
     queue: 'topic:Orders broker:broker-a queue:3',
+    offset: 'topic:Orders broker:broker-a queue:3 offset:1200',
 };
 
 const examples = () => card({title: t('find.examples')},

@@ -4,12 +4,13 @@ import {actionButton, keysAction, topicActions, topicSettings} from '../backlog/
 import * as cells from '../backlog/cells.js';
 import {liveReadings, readingCards} from '../backlog/readings.js';
 import {topicMessages} from '../messages/results.js';
+import {queueAddress} from '../messages/terms.js';
 import {relayProgress} from '../backlog/relays.js';
 import {path} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
 import {count, rate} from '../parts/format.js';
 import {historyCard} from '../parts/history.js';
-import {card, empty, figures, heading, menu, name, ready, tabs, tag, unknown} from '../parts/kit.js';
+import {card, empty, figures, heading, link, menu, name, ready, tabs, tag, unknown} from '../parts/kit.js';
 import {live} from '../parts/screen.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
@@ -76,7 +77,8 @@ function queues(topic) {
             command: command`topicStatus -t ${topic}`,
             columns: [
                 nameColumn('broker'),
-                numberColumn('queueId', String, {cell: queue => queue.queueId}),
+                numberColumn('queueId', String,
+                    {cell: ({broker, queueId}) => link(queueAddress(topic, broker, queueId), queueId)}),
                 numberColumn('minOffset'),
                 numberColumn('maxOffset'),
                 numberColumn('messages'),

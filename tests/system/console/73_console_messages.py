@@ -20,7 +20,7 @@ from post import HOSTILE, SCRIPT, Post, routed  # noqa: E402
 
 BODY_MAX, COMPRESSED = 4 << 20, 1
 SECRET = "card 4111"
-TOPICS = {"Orders": 3, "Odd": 1, "Large": 1, "Copy": 1, "Pay": 1, "Sent": 1, "Later": 1}
+TOPICS = {"Orders": 3, "Odd": 1, "Large": 1, "Copy": 1, "Pay": 1, "Sent": 1, "Later": 1, "Tickets": 2}
 
 
 def pages(api, **query):
@@ -76,6 +76,45 @@ def check_paging(api, a, b):
     assert [b.mail("Orders", b"new")] == ids(rows(api, topic="Orders", since=head))
     as_many_as_rocketmq_gives = [a.mail("Orders", b"x", KEYS="all 64") for _ in range(64)]
     assert ids(rows(api, key="64", limit=64)) == as_many_as_rocketmq_gives
+
+
+def check_offsets(api):
+    def places(**query):
+        return sorted((row["brokerName"], row["queueOffset"]) for row in rows(api, topic="Orders", queueId=1, limit=2, **query))
+
+    assert places(minOffset=3, maxOffset=3) == [("broker-a", 3), ("broker-b", 3)]
+    assert places(broker="broker-b", minOffset=2, maxOffset=6) == [("broker-b", offset) for offset in range(2, 7)]
+    assert places(minOffset=1000) == [] and places(broker="broker-a", maxOffset=0) == [("broker-a", 0)]
+    assert api.get("/messages", topic="Orders", queueId=1, minOffset=3, maxOffset=3)["covered"] == 2
+
+
+def check_contents(server, api, a):
+    order = '{"note":"%s","order":{"id":20417,"customer":"张三"}}' % ("x" * 300)
+    plain, packed, gbk = (a.mail("Tickets", body, sys_flag=flag, region="east", KEYS="ticket") for body, flag in (
+        (order.encode(), 0), (zlib.compress(order.encode()), COMPRESSED), (order.encode("gbk"), 0)))
+    binary = a.mail("Tickets", b"\0\1", 1, ticket="T-20417")
+    for body, flag in (b"\0 20417", 0), (b"no JSON", 0), (b"not zlib", COMPRESSED), (b'{"other":1}', 0), *[(b'{"order":{"id":1}}', 0)] * 30:
+        a.mail("Tickets", body, 1, sys_flag=flag)
+    for query, hits in (({"text": "20417"}, [plain, packed, gbk, binary]), ({"text": "张三"}, [plain, packed, gbk]),
+                        ({"field": "order.id=20417", "sql": "region = 'east'"}, [plain, packed, gbk]),
+                        ({"field": "order.id=20417", "sql": "region = 'west'"}, []), ({"key": "ticket", "text": "李四"}, [])):
+        assert ids(rows(api, topic="Tickets", **query)) == sorted(hits), query
+    assert ids(rows(api, topic="Tickets", text="张三", whole="true")) == sorted([plain, packed, gbk])
+    excerpts = {row["offsetMsgId"]: row.get("excerpt") for row in rows(api, topic="Tickets", text="20417")}
+    assert excerpts.pop(binary) is None and all(text.startswith("…") and '20417,"customer":"张三"' in text for text in excerpts.values())
+    slow = pages(api, topic="Tickets", field="order.id=20417", budget=1, limit=1)
+    assert len(slow) > 3 and [sum(page[key] for page in slow) for key in ("covered", "withoutField")] == [38, 1]
+    assert {cause: sum(page["passedOver"][cause] for page in slow) for cause in slow[0]["passedOver"]} == {
+        "binary": 2, "huge": 0, "noJson": 1, "undecodable": 1}
+    for wrong in {"field": "order.id"}, {"sql": "region ="}, {"key": plain, "text": "x"}, {"minOffset": 2, "maxOffset": 1}:
+        api.get("/messages", want=400, topic="Tickets", **wrong)
+
+    viewer = server.login("viewer")
+    for path in "/messages", "/dead-letters/billing/messages":
+        for query in {"text": "2"}, {"field": "order.id=1"}, {"key": "ticket", "text": "2"}:
+            viewer.get(path, want=403, topic="Tickets", **query)
+    by_sql = rows(viewer, topic="Tickets", sql="region = 'east'")
+    assert len(by_sql) == 3 and "note" not in str(by_sql)
 
 
 def check_wrong_questions(api):
@@ -277,6 +316,8 @@ def messages_and_dead_letters(root):
     server = console.Console(root, requestTimeoutMs=post.PATIENT_MS).start()
     api = server.login("operator")
     check_paging(api, a, b)
+    check_offsets(api)
+    check_contents(server, api, a)
     check_wrong_questions(api)
     check_odd_bytes(api, a, root)
     check_large_bodies(api, a)
