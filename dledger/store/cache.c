@@ -4,6 +4,7 @@
 #include "dledger/store/cache.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/mem.h"
 
@@ -71,11 +72,19 @@ void cache_prefetch(const struct cache *c, dl_index_t index)
     }
 }
 
-const struct dl_entry *cache_find(const struct cache *c, dl_pos_t pos)
+const struct dl_entry *cache_find(struct cache *c, dl_pos_t pos)
 {
     if (c->count == 0 || pos < slot_of(c, c->first)->pos)
         return NULL;
     uint32_t lo = 0, hi = c->count; /* the last entry whose position is not above pos */
+    const struct dl_entry *last = cache_get(c, c->last_found);
+    if (last && last->pos <= pos) { /* A queue's next message is near: search forward in growing steps. */
+        uint32_t step = 1;
+        for (lo = (uint32_t)(c->last_found - c->first);
+             step < hi - lo && slot_of(c, c->first + lo + step)->pos <= pos; step *= 2)
+            lo += step;
+        hi = MIN(hi, lo + step);
+    }
     while (hi - lo > 1) {
         uint32_t mid = lo + (hi - lo) / 2;
         if (slot_of(c, c->first + mid)->pos <= pos)
@@ -83,7 +92,8 @@ const struct dl_entry *cache_find(const struct cache *c, dl_pos_t pos)
         else
             hi = mid;
     }
-    const struct dl_entry *e = slot_of(c, c->first + lo);
+    c->last_found = c->first + lo;
+    const struct dl_entry *e = slot_of(c, c->last_found);
     return pos - e->pos < e->len ? e : NULL;
 }
 

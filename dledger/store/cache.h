@@ -13,7 +13,8 @@ struct cache {
     struct dl_entry *ring; /* entry of index i at ring[i & (cap - 1)] */
     uint32_t cap, count;
     dl_index_t first;
-    uint64_t bytes; /* charged: records and a bit for each */
+    dl_index_t last_found; /* where cache_find looks first; any value is safe */
+    uint64_t bytes;        /* charged: records and a bit for each */
 };
 
 void cache_release(struct cache *c);
@@ -25,7 +26,7 @@ const struct dl_entry *cache_get(const struct cache *c, dl_index_t index);
  * committed it has left the processor's caches, and waiting for it would take longer than applying it. */
 void cache_prefetch(const struct cache *c, dl_index_t index);
 /* The entry that holds the byte at `pos`; NULL when none does. */
-const struct dl_entry *cache_find(const struct cache *c, dl_pos_t pos);
+const struct dl_entry *cache_find(struct cache *c, dl_pos_t pos);
 /* Drop entries from `from` on. */
 void cache_cut(struct cache *c, dl_index_t from);
 /* Drop entries from the front while more than max_bytes are charged and the entry is at most `until`. */

@@ -23,7 +23,7 @@ static bool inside(const struct dl_store *s, dl_pos_t pos, uint32_t len)
 }
 
 /* Copy what begins at `pos` from memory: how many bytes, 0 when they are on disk. */
-static uint32_t copy_cached(const struct dl_store *s, dl_pos_t pos, uint32_t len, uint8_t *dst)
+static uint32_t copy_cached(struct dl_store *s, dl_pos_t pos, uint32_t len, uint8_t *dst)
 {
     const struct dl_entry *e = cache_find(&s->log.cache, pos);
     if (!e)
