@@ -1,6 +1,8 @@
 /* summary.c - see summary.h. */
 #include "admin/stats/summary.h"
 
+#include "common/protocol/reserve_time.h"
+
 #define RATE_SPAN_MS 60000.0 /* brokers tell the mean of so long */
 #define RANK_STEP    1e14    /* more than any lag */
 
@@ -279,4 +281,17 @@ struct advice summary_advice(const struct summary *s)
     default:
         return (struct advice){.cause = summary_done_in_ms(s) > 0 ? "catchingUp" : "none"};
     }
+}
+
+/* A topic's own policy counts only in an archive. */
+struct kept_time share_kept(const struct share *share)
+{
+    const struct source *s = share->source;
+    if (!s->has_retention)
+        return (struct kept_time){-1, NULL};
+    if (!s->has_archive || !(share->traits & TRAIT_ARCHIVED))
+        return (struct kept_time){s->log_hours * INT64_C(60), "log"};
+    if (share->kept_minutes == RESERVE_DEFAULT)
+        return (struct kept_time){s->archive_hours * INT64_C(60), "archive"};
+    return (struct kept_time){share->kept_minutes, "topic"};
 }

@@ -58,4 +58,11 @@ double share_rate(const struct share *share, float rate);
 /* How long ago that was; 0 for the time 0. */
 double share_age_ms(const struct share *share, uint64_t ms);
 
+struct kept_time {
+    int64_t minutes; /* RESERVE_FOREVER for ever */
+    const char *by;  /* "log", "archive" or "topic"; NULL if the broker does not tell */
+};
+/* Returns how long the share's broker group keeps its messages, and whose setting that is. */
+struct kept_time share_kept(const struct share *share);
+
 #endif

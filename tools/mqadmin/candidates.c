@@ -84,7 +84,7 @@ static names_loader *loader_for(const char *option)
     static const struct {
         names_loader *load;
         const char *options;
-    } kinds[] = {{names_of_topics, "topic topicName parentTopic traceTopic source target"},
+    } kinds[] = {{names_of_own_topics, "topic topicName parentTopic traceTopic source target"},
                  {names_of_groups, "group groupName consumerGroup consumer srcGroup destGroup"},
                  {names_of_users, "user username"}};
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
@@ -105,6 +105,25 @@ static void offer_names(struct share_names names, const char *typed)
     share_names_clear(&names);
 }
 
+static bool has_beginning(const struct share_names *names, const char *typed)
+{
+    for (uint32_t i = 0; i < names->count; i++)
+        if (str_starts(str_of(names->at[i]), typed))
+            return true;
+    return false;
+}
+
+/* Shells sort what they get, so internal topics are offered only when what is typed fits no other. */
+static void offer_loaded(const struct admin *a, names_loader *load, const char *typed)
+{
+    struct share_names names = load_names(a, load);
+    if (load == names_of_own_topics && typed[0] && !has_beginning(&names, typed)) {
+        share_names_clear(&names);
+        names = load_names(a, names_of_topics);
+    }
+    offer_names(names, typed);
+}
+
 static void offer_values(const struct admin_verb *v, char **words, const char *previous, const char *typed)
 {
     struct admin a = {.verb = v};
@@ -118,7 +137,7 @@ static void offer_values(const struct admin_verb *v, char **words, const char *p
         return;
     names_loader *load = loader_for(o->name);
     if (load)
-        offer_names(load_names(&a, load), typed);
+        offer_loaded(&a, load, typed);
     else if (o->kind == OPT_NAME && str_starts(str_of(v->name), "profile"))
         offer_names(profile_list(), typed);
 }

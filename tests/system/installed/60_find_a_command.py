@@ -82,6 +82,8 @@ def completion_knows_names(root):
                         ("profile use ", ["prod"]), ("doctor --profile=p", ["prod"]),
                         ("--profile prod topic delete Or", ["Orders", r"Or\|id"]),
                         (f"topicStatus -n '{NAMESRV}' --topic=Ord", ["Orders"]),
+                        ("tail --profile prod ", ["Orders", r"Or\|id"]), ("tail --profile prod TB", ["TBW102"]),
+                        ("group lag --profile prod ", ["billing"]), ("dlq list --profile prod billing ", []),
                         ("backlog --profile prod -g ", ["billing"]), ("user alter --profile prod a", ["admin"]),
                         ("topic delete --profile prod Orders ", []), ("topic delete -n $(>evaluated) `>evaluated`", [])):
         until(lambda line=line, words=words: complete(user, line) == words, line)

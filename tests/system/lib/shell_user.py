@@ -2,6 +2,7 @@
 
 import json
 import os
+import pty
 import shlex
 import subprocess
 
@@ -24,6 +25,18 @@ class ShellUser:
         """Returns both outputs of mqadmin."""
         done = self.run(["mqadmin", *shlex.split(line)], want, **variables)
         return done.stdout + done.stderr
+
+    def at_terminal(self, line):
+        """Returns the standard output that a terminal gets. It must be short, since nobody reads until the end."""
+        screen, terminal = pty.openpty()
+        with open(screen, "rb", 0) as shown, open(terminal, "wb", 0) as output:
+            subprocess.run(["mqadmin", *shlex.split(line)], env=self.env, stdin=subprocess.DEVNULL, stdout=output, timeout=WAIT_S,
+                           check=True)
+            output.write(b"\0")
+            text = b""
+            while not text.endswith(b"\0"):
+                text += shown.read(4096)
+        return text[:-1].decode().replace("\r", "")
 
     def value(self, line):
         return json.loads(self.run(["mqadmin", *shlex.split(line), "--json"]).stdout)

@@ -97,6 +97,21 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
     assert "no running broker has the group Typo" in user.admin("group lag Typo")
 
 
+def a_terminal_gets_the_words_of_the_console(root):
+    cluster, user = start(root, of={"b": {"fileReservedTime": 100}})
+    user.admin("topic create T --queues 2")
+    user.admin("topic create U --queues 1 --type fifo")
+    for _ in range(3):
+        cluster.at("a").put("T", b"x")
+    cluster.at("a").commit(1, group="G")
+    row = {"topic": "T", "type": "Normal", "retention": "3 d or more", "queues": 4, "messages": 3, "groups": 1, "lag": 2}
+    until(lambda: [each for each in user.value("topic list --long") if row.items() <= each.items()], "the figures")
+    assert re.search(r"^#Topic +#Type.*\nT +Normal +3 d or more +4 +3 .*\nU +FIFO .* -$", user.at_terminal("topic list"), re.M)
+    assert re.search(r"^a .* Normal +3 d\b.*\nb .* Normal +100 h\b", user.at_terminal("topic describe T"), re.M)
+    assert user.admin("topic list") == "T\nU\n" and re.search("UNSPECIFIED +default", user.admin("topic describe T"))
+    assert user.at_terminal("topic list --json") == '[{"topic":"T"},{"topic":"U"}]\n'
+
+
 @long_case
 def wrong_input_changes_nothing(root):
     cluster, user = start(root, "a")
@@ -228,6 +243,10 @@ def rules_add_up_and_none_is_dropped_unasked(root):
     user.admin("user deny shop --topic Secret")
     before = {"Topic:T Allow Pub,Sub", "Group:G Allow Sub", "Cluster:* Allow Get,10.0.0.0/8", "Topic:Secret Deny All"}
     assert rules() == before
+    user.admin("topic create T")
+    shop = ShellUser(root, NAMESRV_ADDR=NAMESRV, LEDGERMQ_ACCESS_KEY_FILE=write_key(f"{root}/shop", ("shop", "the-first-secret")))
+    assert shop.at_terminal("topic list") == "T\n" and "permission" in shop.admin("topic list --long", 1)
+    assert shop.admin("tail T --group G --exit") == "" and "permission" in shop.admin("tail T --group Other --exit", 1)
     for line, cause in (("deny shop -t New,T -a Pub", "revoke it first"), ("allow shop -t Secret -a Pub", "revoke it first"),
                         ("allow shop -r Cluster:* -a Get", "revoke it first"), ("allow shop -a Pub", "--topic"),
                         ("allow shpo -t T -a Pub", "has the user"), ("allow shop -t T -a Read", "Pub, Sub"),
@@ -259,5 +278,6 @@ if __name__ == "__main__":
     TESTS = (the_page_works, each_broker_group_keeps_what_is_not_named, wrong_input_changes_nothing, deletions_are_judged,
              an_interrupted_creation_is_finished, a_reset_takes_all_topics_and_can_be_undone,
              a_group_that_is_down_follows, one_of_several_clusters_must_be_named, users_keep_what_is_not_named,
+             a_terminal_gets_the_words_of_the_console,
              rules_add_up_and_none_is_dropped_unasked, without_an_address_only_a_development_broker_is_used)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -4,6 +4,7 @@
 #include "admin/listing.h"
 #include "admin/plans/definitions.h"
 #include "common/base/mem.h"
+#include "common/protocol/internal_names.h"
 #include "tools/mqadmin/cluster/accounts.h"
 
 static int gather(struct admin *a, const char *cluster, each_group_fn *add, struct share_names *out,
@@ -28,6 +29,31 @@ int names_of_topics(struct admin *a, const char *cluster, struct share_names *ou
         share_names_append(out, json_str(topic));
     json_free(doc);
     share_names_sort(out);
+    return rc;
+}
+
+static bool is_internal(struct str topic, const struct route *cluster)
+{
+    for (uint32_t i = 0; i < cluster->broker_count; i++) {
+        const struct route_broker *b = &cluster->brokers[i];
+        struct own_topics own = {str_of(b->cluster), str_of(b->name), STR(TOPIC_TRACE)};
+        if (internal_topic(topic, &own))
+            return true;
+    }
+    return str_starts(topic, RETRY_PREFIX) || str_starts(topic, DLQ_PREFIX);
+}
+
+int names_of_own_topics(struct admin *a, const char *cluster, struct share_names *out, struct err *err)
+{
+    struct route *brokers = NULL;
+    struct share_names all = {0};
+    int rc = admin_cluster_named(a, cluster, &brokers, err);
+    rc = rc != 0 ? rc : names_of_topics(a, cluster, &all, err);
+    for (uint32_t i = 0; rc == 0 && i < all.count; i++)
+        if (!is_internal(str_of(all.at[i]), brokers))
+            share_names_append(out, str_of(all.at[i]));
+    share_names_clear(&all);
+    free(brokers);
     return rc;
 }
 

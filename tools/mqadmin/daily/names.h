@@ -9,8 +9,9 @@
  * what the other broker groups have answered. */
 typedef int names_loader(struct admin *a, const char *cluster, struct share_names *out, struct err *err);
 
-names_loader names_of_topics; /* It asks a nameserver, and so needs no permission. */
-names_loader names_of_groups; /* It leaves out the brokers' own groups. */
+names_loader names_of_topics;     /* It asks a nameserver, and so needs no permission. */
+names_loader names_of_own_topics; /* It leaves out internal topics, retries and dead letters. */
+names_loader names_of_groups;     /* It leaves out the brokers' own groups. */
 names_loader names_of_users;
 
 #endif

@@ -7,11 +7,11 @@
 #include "admin/plans/named.h"
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
-#include "common/protocol/internal_names.h"
 #include "common/protocol/reserve_time.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/daily/names.h"
 #include "tools/mqadmin/daily/objects.h"
+#include "tools/mqadmin/daily/overview.h"
 #include "tools/mqadmin/topics/topic.h"
 
 #define TOPIC_OPTIONS    {'t', "topic", OPT_NAME, "topic name"}, ONE_CLUSTER_OPTION
@@ -21,30 +21,41 @@
 
 /* ---- list ---- */
 
-static bool is_internal(struct str topic, const struct route *cluster)
+static void report_names(struct admin *a, const struct share_names *names)
 {
-    for (uint32_t i = 0; i < cluster->broker_count; i++) {
-        const struct route_broker *b = &cluster->brokers[i];
-        struct own_topics own = {str_of(b->cluster), str_of(b->name), STR(TOPIC_TRACE)};
-        if (internal_topic(topic, &own))
-            return true;
-    }
-    return str_starts(topic, RETRY_PREFIX) || str_starts(topic, DLQ_PREFIX);
+    static const struct column columns[] = {{"", "topic", 0}, {0}};
+    report_table(a, NULL, columns);
+    for (uint32_t i = 0; i < names->count; i++)
+        report_text(a, names->at[i]);
+}
+
+/* Without --long, a key that may not read the figures still gets the names, which need no permission. */
+static int report_long(struct admin *a, const struct share_names *names, struct err *err)
+{
+    struct route *cluster;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &cluster, err);
+    if (rc != 0)
+        return rc;
+    struct survey survey;
+    rc = survey_census(a, cluster, &survey, err);
+    if (rc == 0 || admin_has(a, 'l'))
+        overview_report(a, &survey.census, names);
+    else
+        report_names(a, names);
+    survey_release(&survey);
+    free(cluster);
+    return admin_has(a, 'l') ? rc : 0;
 }
 
 static int list_topics(struct admin *a, struct err *err)
 {
-    static const struct column columns[] = {{"", "topic", 0}, {0}};
-    struct route *cluster = NULL;
     struct share_names names = {0};
-    int rc = admin_cluster_named(a, admin_value(a, 'c'), &cluster, err);
-    rc = rc != 0 ? rc : names_of_topics(a, admin_value(a, 'c'), &names, err);
-    report_table(a, NULL, columns);
-    for (uint32_t i = 0; rc == 0 && i < names.count; i++)
-        if (admin_has(a, 'a') || !is_internal(str_of(names.at[i]), cluster))
-            report_text(a, names.at[i]);
+    int rc = (admin_has(a, 'a') ? names_of_topics : names_of_own_topics)(a, admin_value(a, 'c'), &names, err);
+    if (rc == 0 && (admin_has(a, 'l') || overview_is_wanted(a)))
+        rc = report_long(a, &names, err);
+    else if (rc == 0)
+        report_names(a, &names);
     share_names_clear(&names);
-    free(cluster);
     return rc;
 }
 
@@ -53,12 +64,24 @@ static const struct admin_verb list_verb = {
     "List the applications' topics",
     list_topics,
     OBJECT_READS | VERB_OF_CLUSTER,
-    {ONE_CLUSTER_OPTION, {'a', "all", OPT_FLAG, "with internal topics, retries and dead letters"}}};
+    {ONE_CLUSTER_OPTION,
+     {'a', "all", OPT_FLAG, "with internal topics, retries and dead letters"},
+     {'l', "long", OPT_FLAG, "with type, retention and figures, as at a terminal"}}};
 
 /* ---- describe ---- */
 
-static void report_settings(struct admin *a, const struct step *s)
+static const struct share *find_share(const struct census_topic *topic, const char *broker)
 {
+    const struct share *share = topic ? topic->shares : NULL;
+    while (share && strcmp(share->source->name, broker) != 0)
+        share = share->next;
+    return share;
+}
+
+/* `topic` may be NULL. With it, type and retention are those in force, instead of the settings' text. */
+static void report_settings(struct admin *a, const struct step *s, const struct census_topic *topic)
+{
+    const struct share *share = find_share(topic, s->broker);
     struct json_doc *doc = value_parse(s->before);
     const struct json *settings = json_root(doc), *attributes = json_get(settings, "attributes");
     int64_t static_queues = topics_static_queues(s->before);
@@ -70,8 +93,13 @@ static void report_settings(struct admin *a, const struct step *s)
     report_i64(a, json_get_i64(settings, "writeQueueNums", static_queues));
     report_bool(a, static_queues > 0);
     report_str(a, model_to_plain(model_row(ROW_PERM), str_of(perm)));
-    report_str(a, model_get_str(attributes, ROW_MESSAGE_TYPE));
-    report_str(a, retention);
+    if (share && share->source->has_retention) {
+        overview_report_type(a, topic, share);
+        overview_report_retention(a, share);
+    } else {
+        report_str(a, model_get_str(attributes, ROW_MESSAGE_TYPE));
+        report_str(a, retention);
+    }
     report_node(a, attributes);
     report_node(a, settings);
     json_free(doc);
@@ -92,9 +120,14 @@ static int describe_topic(struct admin *a, struct err *err)
     int rc = objects_read(a, &p, err);
     if (rc != 0)
         return rc;
+    struct survey survey = {0};
+    bool has_census = overview_is_wanted(a) && survey_census(a, p->cluster, &survey, &(struct err){0}) == 0;
+    const struct census_topic *topic =
+        has_census ? census_topic(&survey.census, str_of(admin_value(a, 't'))) : NULL;
     report_table(a, "brokers", columns);
     for (uint32_t i = 0; i < p->count; i++)
-        report_settings(a, &p->steps[i]);
+        report_settings(a, &p->steps[i], topic);
+    survey_release(&survey);
     plan_free(p);
     report_note(a, "\n");
     return topic_status(a, err);

@@ -12,8 +12,7 @@
 #include "tools/mqadmin/topics/cures.h"
 #include "tools/mqadmin/topics/survey.h"
 
-#define CENSUS_MAX_BYTES (1u << 30)
-#define LOOKUPS_MAX      20u /* rows whose oldest message is fetched, one request each */
+#define LOOKUPS_MAX 20u /* rows whose oldest message is fetched, one request each */
 
 static const struct column columns[] = {{"#Group", "group", -24},
                                         {"#Topic", "topic", -24},
@@ -219,21 +218,10 @@ int backlog_report(struct admin *a, struct err *err)
     int rc = admin_cluster_named(a, admin_value(a, 'c'), &r, err);
     if (rc != 0)
         return rc;
-    struct census census = {.max_bytes = CENSUS_MAX_BYTES};
-    struct source *sources = mem_new(r->broker_count, sizeof *sources);
-    for (uint32_t i = 0; i < r->broker_count; i++) {
-        sources[i].name = r->brokers[i].name;
-        struct census_page page = {.census = &census, .source = &sources[i]};
-        struct err why;
-        int failed = survey_broker(a, &r->brokers[i], census_add, &page, &why);
-        if (!failed && sources[i].incomplete)
-            failed = err_set(&why, ERR_TOO_LARGE, "too many topics and groups");
-        if (failed)
-            rc = err_set(err, failed, "the numbers lack broker %s: %s", r->brokers[i].name, why.text);
-    }
-    report_census(a, r, &census);
-    census_release(&census);
-    free(sources);
+    struct survey survey;
+    rc = survey_census(a, r, &survey, err);
+    report_census(a, r, &survey.census);
+    survey_release(&survey);
     free(r);
     return rc;
 }

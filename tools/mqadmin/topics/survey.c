@@ -4,7 +4,10 @@
 #include <stdlib.h>
 
 #include "admin/stats/row_by_row.h"
+#include "common/base/mem.h"
 #include "tools/mqadmin/cli/ask.h"
+
+#define CENSUS_MAX_BYTES (1u << 30)
 
 static int ask_row_by_row(const struct row_by_row *r, struct err *err)
 {
@@ -45,4 +48,29 @@ int survey_cluster(struct admin *a, const char *cluster, struct totals *o, struc
     }
     free(r);
     return rc;
+}
+
+int survey_census(struct admin *a, const struct route *groups, struct survey *out, struct err *err)
+{
+    *out = (struct survey){.census.max_bytes = CENSUS_MAX_BYTES,
+                           .sources = mem_new(groups->broker_count, sizeof *out->sources)};
+    int rc = 0;
+    for (uint32_t i = 0; i < groups->broker_count; i++) {
+        struct source *source = &out->sources[i];
+        source->name = groups->brokers[i].name;
+        struct census_page page = {.census = &out->census, .source = source};
+        struct err why;
+        int failed = survey_broker(a, &groups->brokers[i], census_add, &page, &why);
+        if (!failed && source->incomplete)
+            failed = err_set(&why, ERR_TOO_LARGE, "too many topics and groups");
+        if (failed)
+            rc = err_set(err, failed, "the numbers lack broker %s: %s", source->name, why.text);
+    }
+    return rc;
+}
+
+void survey_release(struct survey *s)
+{
+    census_release(&s->census);
+    free(s->sources);
 }

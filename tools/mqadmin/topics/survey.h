@@ -3,6 +3,7 @@
 #define TOOLS_MQADMIN_SURVEY_H
 
 #include "admin/consumers.h"
+#include "admin/stats/census.h"
 #include "tools/mqadmin/cli/verb.h"
 #include "tools/mqadmin/topics/totals.h"
 
@@ -11,5 +12,15 @@ int survey_broker(struct admin *a, const struct route_broker *b, change_sink *ad
                   struct err *err) MUSTCHECK;
 /* The same for a cluster; NULL: for all. After an error *o has what the other broker groups have answered. */
 int survey_cluster(struct admin *a, const char *cluster, struct totals *o, struct err *err) MUSTCHECK;
+
+/* A census of some broker groups, with what it points to. */
+struct survey {
+    struct census census;
+    struct source *sources;
+};
+
+/* `groups` must outlive *out. Release it also after an error, when it has what the other groups have answered. */
+int survey_census(struct admin *a, const struct route *groups, struct survey *out, struct err *err) MUSTCHECK;
+void survey_release(struct survey *s);
 
 #endif
