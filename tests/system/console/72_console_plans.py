@@ -18,6 +18,7 @@ from mqadmin import admin, value  # noqa: E402
 
 NOT_SUPPORTED, TOPIC_LIST, TOPIC_CONFIG, OUR_CODES, MOVE_OFFSETS = 3, 18, 351, 30000, 30015
 BROKER_CONFIG, CONSUMERS = 26, 203
+BROKER_CONFIG = 26
 OF_NAMESERVERS = (105, 106, 216)
 G = {"group": "g", "topic": "T"}
 Q0 = G | {"broker": "broker-s", "queueId": 0}
@@ -373,6 +374,14 @@ def check_rocketmq_4(api, middleman, reader):
     assert "RocketMQ" in plan(api, "handOver", 501, broker="broker-s")["detail"]
 
 
+def check_delay_without_timers(api, middleman):
+    """These are the settings of RocketMQ 4, and of RocketMQ 5 with its timers off."""
+    for settings in b"messageDelayLevel=1s 5s\n", b"timerWheelEnable=false\ntimerMaxDelaySec=259200\n":
+        middleman.meddle = lambda header, pass_on: (pass_on()[0], settings) if header["code"] == BROKER_CONFIG else pass_on()
+        assert "has no timers" in plan(api, "sendMessage", 501, topic="T", body="x", delay="1m")["detail"]
+        plan(api, "sendMessage", topic="T", body="x")
+
+
 def check_consumers_come_to_rocketmq_4(api, middleman):
     """They start just after the write. That is no obstacle to reading it back, but one to its undo."""
     as_rocketmq_4, written = middleman.meddle, []
@@ -451,6 +460,7 @@ def changes_are_plans(root):
     check_side_by_side(misled.login(), middleman)
     check_undo_keeps_order(misled.login(), middleman)
     check_counts_without_the_preview(misled.login(), middleman, reader)
+    check_delay_without_timers(misled.login(), middleman)
     check_rocketmq_4(misled.login(), middleman, reader)
     check_consumers_come_to_rocketmq_4(misled.login(), middleman)
     misled.stop()
