@@ -42,7 +42,8 @@ def the_hints_of_produce_lead_to_the_remedy(root):
     shell = start(root)
     picture = b"\x89PNG\r\n\x1a\n\0\0\0\rIHDR\n\n\xff\xd8"
     Path(root, "picture").write_bytes(picture)
-    assert "for a whole file as one message, use --json with bodyBase64" in shell("mqadmin produce T -f picture").stderr
+    assert "--whole the file as one message" in shell("mqadmin produce T -f picture").stderr
+    assert "1 message acknowledged" in shell("mqadmin produce Pictures -f picture --whole").stderr
     assert shell("""echo '{"bodyBase64":"'$(base64 -w0 picture)'"}' | mqadmin produce T --json""").returncode == 0
     assert base64.urlsafe_b64encode(picture).decode().rstrip("=") in shell("mqadmin tail T -e --json").stdout
     told = shell("""echo '{"id":1,"item":"lamp"}' | mqadmin produce T --json""").stderr
