@@ -65,7 +65,7 @@ def each_broker_group_keeps_what_is_not_named(root):
 
 
 def a_reset_takes_all_topics_and_can_be_undone(root):
-    cluster, user = start(root, "a")
+    cluster, user = start(root, "a", queueNobodyMs=100)
     client = cluster.at("a")
     for topic in "T", "U":
         user.admin(f"topic create {topic} --queues 1")
@@ -94,6 +94,10 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
     assert offsets() == [0, 3]
     for line in "group lag G", "group lag", "backlog G":
         until(lambda line=line: {row["topic"]: row["lag"] for row in user.value(line)} == {"T": 3, "U": 0}, line)
+    remedies = until(lambda: re.findall("^ +mqadmin (.*)", user.admin("group lag G"), re.M), "the group is seen to have no client")
+    for line in remedies:
+        assert line.startswith("group ") and "dry run" in user.admin(line), line
+    assert "mqadmin group " not in user.admin("backlog G")
     assert "no running broker has the group Typo" in user.admin("group lag Typo")
 
 

@@ -9,9 +9,10 @@
 #include "tools/mqadmin/cli/report.h"
 
 #define COMMAND_MAX_BYTES 16384u
-#define NEWEST_MESSAGES   32u /* that showKeys prints */
-#define RELAY_FACTOR      4u  /* a relay's target has so many times the queues of its source, ... */
-#define RELAY_QUEUES_MIN  64u /* ... but at least relayTopic's default, and no more than brokers allow */
+#define TEXT_SIZE         256u /* of a sentence, or of a command before it is filled in */
+#define NEWEST_MESSAGES   32u  /* that showKeys prints */
+#define RELAY_FACTOR      4u   /* a relay's target has so many times the queues of its source, ... */
+#define RELAY_QUEUES_MIN  64u  /* ... but at least relayTopic's default, and no more than brokers allow */
 #define RELAY_QUEUES_MAX  1024u
 
 #define AT_QUEUE "resetOffset -g {group} -t {topic} -b {broker} -q {queue} "
@@ -59,6 +60,36 @@ static const struct cure {
     {"readAgain", "Once all clients agree, go back to the first message that was passed over",
      "resetOffset -g {group} -t {topic} -s {passedOver} -f false", true},
 };
+
+/* `group lag` has these phrases in its sentences and commands, in place of RocketMQ's. The first that fits counts. */
+static const struct phrase {
+    const char *usual, *brief;
+} phrases[] = {
+    {AT_QUEUE "-o", "group reset {group} --topic {topic} --broker {broker} --queue {queue} --offset"},
+    {"resetOffset -g {group} -t {topic} -s", "group reset {group} --topic {topic} --to"},
+    {"skipBacklog -g {group} -t {topic}", "group reset {group} --topic {topic} --to end"},
+    {"deleteSubGroup -c {cluster} -g {group} -r true", "group delete {group} --cluster {cluster}"},
+    {"getConsumerConfig -g {group}", "group alter {group} --enabled true --dry-run"},
+    {"consumeMessage -t {topic}", "tail {topic} --exit --verbose"},
+    {" with updateSubGroup -s true, repeating its other settings", ""},
+    {"-r, -w and --keepOrder of updateTopic", "--queues and --keepOrder of topic alter"},
+    {"give -s", "give --to"},
+};
+
+/* Returns `text`, or its version in `room`. */
+static const char *in_dialect(const struct admin *a, const char *text, char room[TEXT_SIZE])
+{
+    for (size_t i = 0; strcmp(a->verb->name, "groupLag") == 0 && i < sizeof phrases / sizeof phrases[0];
+         i++) {
+        const char *at = strstr(text, phrases[i].usual);
+        if (at) {
+            snprintf(room, TEXT_SIZE, "%.*s%s%s", (int)(at - text), text, phrases[i].brief,
+                     at + strlen(phrases[i].usual));
+            return room;
+        }
+    }
+    return text;
+}
 
 /* ---- commands ---- */
 
@@ -132,8 +163,9 @@ static struct buf *command_of(const struct admin *a, const struct cure *cure, co
         return NULL;
     struct bld out = bld_of(COMMAND_MAX_BYTES);
     bool complete = true;
+    char room[TEXT_SIZE];
     bld_str(&out, STR("mqadmin "));
-    for (struct str left = str_of(cure->command); left.len > 0 && complete;) {
+    for (struct str left = str_of(in_dialect(a, cure->command, room)); left.len > 0 && complete;) {
         bld_str(&out, str_cut(&left, '{'));
         complete = left.len == 0 || put_value(&out, str_cut(&left, '}'), s, b);
     }
@@ -145,15 +177,16 @@ static struct buf *command_of(const struct admin *a, const struct cure *cure, co
     return command;
 }
 
-/* The sentence for a code. *command is the caller's, or NULL. */
+/* The sentence for a code, which lasts until the next call. *command is the caller's, or NULL. */
 static const char *explain(const struct admin *a, const char *code, const struct summary *s,
                            const struct route_broker *b, struct buf **command)
 {
+    static char room[TEXT_SIZE];
     const char *text = code;
     *command = NULL;
     for (size_t i = 0; i < sizeof cures / sizeof cures[0] && !*command; i++)
         if (strcmp(cures[i].code, code) == 0) {
-            text = cures[i].text;
+            text = in_dialect(a, cures[i].text, room);
             *command = command_of(a, &cures[i], s, b);
         }
     return text;
