@@ -233,6 +233,55 @@ int ask_ok(struct asker *a, const char *address, struct remoting_out *out, const
     return rc;
 }
 
+struct question {
+    struct asking asking;
+    struct answer answer;
+    bool is_abandoned;
+};
+
+static void on_later_answer(void *question, int err, const struct remoting_cmd *cmd)
+{
+    struct question *q = question;
+    if (q->is_abandoned)
+        free(q);
+    else
+        on_answer(&q->asking, err, cmd);
+}
+
+struct question *ask_begin(struct asker *a, const char *address, struct remoting_out *out)
+{
+    struct err ignored;
+    struct caller *c = asker_caller(a, address, &ignored);
+    if (!c || a->bulkhead || a->end_ms != UINT64_MAX ||
+        (a->passes && !a->passes(a->passes_arg, address, out, STR(""))))
+        return NULL;
+    struct question *q = mem_new(1, sizeof *q);
+    q->asking.out = &q->answer;
+    caller_send(c, out, NULL, 0, a->timeout_ms, on_later_answer, q);
+    loop_turn(a->loop, 0); /* The connection writes at the end of a turn. */
+    return q;
+}
+
+bool ask_finish(struct asker *a, struct question *q, struct answer *answer)
+{
+    while (!q->asking.done)
+        loop_turn(a->loop, ASK_TURN_MS);
+    bool is_answered = q->asking.err == 0;
+    *answer = q->answer;
+    free(q);
+    return is_answered;
+}
+
+void ask_abandon(struct question *q)
+{
+    if (q && q->asking.done) {
+        answer_release(&q->answer);
+        free(q);
+    } else if (q) {
+        q->is_abandoned = true;
+    }
+}
+
 int ask_round_ended(int rc, uint32_t attempts, struct err *err)
 {
     if (!err || (rc != ERR_CLOSED && rc != ERR_TIMEOUT))

@@ -68,6 +68,15 @@ int ask(struct asker *a, const char *address, struct remoting_out *out, const vo
 int ask_ok(struct asker *a, const char *address, struct remoting_out *out, const void *body, size_t body_len,
            struct answer *answer, struct err *err) MUSTCHECK;
 
+/* A request that only reads, and whose answer is taken later. */
+struct question;
+/* Sends it at once. Returns NULL, and leaves the request to `ask`, if the asker has limits or holds it back. */
+struct question *ask_begin(struct asker *a, const char *address, struct remoting_out *out);
+/* Waits for the answer, and frees the question. Returns false if none has come; `ask` would tell why. */
+bool ask_finish(struct asker *a, struct question *q, struct answer *answer) MUSTCHECK;
+/* Gives the question up. NULL is allowed. */
+void ask_abandon(struct question *q);
+
 /* After a round in which each of so many addresses was asked once: returns `rc`, that of the last one. If that one was
  * not reached, the text says how many were tried. */
 int ask_round_ended(int rc, uint32_t attempts, struct err *err);

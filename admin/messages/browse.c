@@ -58,6 +58,9 @@ void browse_release(struct browse *b)
         drop_last_row(b);
     buf_unref(b->next);
     buf_unref(b->head);
+    b->next = b->head = NULL;
+    b->scanned = b->covered = b->left = 0;
+    b->tally = (struct scan_tally){0};
 }
 
 static int wrong_cursor(const char *cursor, struct err *err)
@@ -69,7 +72,7 @@ static int wrong_cursor(const char *cursor, struct err *err)
 
 struct merge {
     struct browse *b;
-    struct scan scan;
+    struct scan *scan;
 };
 
 static struct buf *write_cursor(const struct scan *s, bool of_head)
@@ -111,6 +114,18 @@ static bool has_room_for(const struct browse *b, int64_t time_ms)
     return !is_full(b) || time_ms > b->rows[b->count - 1].time_ms;
 }
 
+/* Where many messages match, long steps would read most of them several times. */
+static void unread_last_row(struct browse *b, struct scan *s)
+{
+    const struct browse_row *last = &b->rows[b->count - 1];
+    struct scan_queue *q = &s->queues[last->queue];
+    q->to = last->offset + 1;
+    q->newest_ms = last->time_ms;
+    q->tally = last->tally;
+    q->step -= q->step > 1;
+    drop_last_row(b);
+}
+
 /* A row that newer ones push off the page becomes unread again. It is never of the queue that is being read: rows are
  * ordered by newest_ms, which only falls along a queue, even where the clocks of two leaders differed. */
 static int merge_message(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
@@ -121,16 +136,11 @@ static int merge_message(void *arg, const struct scan_queue *q, const struct sto
     if (!has_room_for(b, q->newest_ms))
         return SCAN_ENOUGH;
     add_row(b,
-            (struct browse_row){q->newest_ms, m->queue_offset, (uint32_t)(q - merge->scan.queues), NULL,
+            (struct browse_row){q->newest_ms, m->queue_offset, (uint32_t)(q - merge->scan->queues), NULL,
                                 q->tally},
             q->broker->name, m);
-    while (b->count > b->limit || b->bytes - b->rows[b->count - 1].json->len >= BROWSE_ROWS_MAX_BYTES) {
-        const struct browse_row *last = &b->rows[b->count - 1];
-        merge->scan.queues[last->queue].to = last->offset + 1;
-        merge->scan.queues[last->queue].newest_ms = last->time_ms;
-        merge->scan.queues[last->queue].tally = last->tally;
-        drop_last_row(b);
-    }
+    while (b->count > b->limit || b->bytes - b->rows[b->count - 1].json->len >= BROWSE_ROWS_MAX_BYTES)
+        unread_last_row(b, merge->scan);
     return 0;
 }
 
@@ -157,23 +167,34 @@ static struct scan_queue *newest_queue(const struct scan *s)
 }
 
 /* Even without time left one message is read, or a slow cluster would give the same empty page for ever. */
-static void merge_queues(struct merge *merge)
+static void merge_queues(struct browse *b, struct scan *s)
 {
-    struct browse *b = merge->b;
-    struct scan *s = &merge->scan;
-    int64_t before = unread(s);
+    struct merge merge = {b, s};
     b->begun_ms = clock_mono_ms();
     for (struct scan_queue *q; (q = newest_queue(s)) && has_room_for(b, q->newest_ms);) {
         struct err why;
-        if (scan_backward(s, q, merge_message, merge, &why) < 0)
+        if (scan_backward(s, q, merge_message, &merge, &why) < 0)
             missing_add(&s->missing, q->broker->name, &why);
         bool spent = !has_budget(b, s->scanned) || s->scanned_bytes >= BROWSE_READ_MAX_BYTES;
         if ((spent && s->scanned > 0) || s->missing.count == MISSING_MAX)
             break;
     }
+}
+
+/* Only a scan that stays open can leave rows for later: a new one would have to read each queue again to place them. */
+static void read_page(struct browse *b, struct scan *s, bool stays_open)
+{
+    int64_t before = unread(s);
+    merge_queues(b, s);
+    const struct scan_queue *newest = stays_open ? newest_queue(s) : NULL;
+    while (newest && b->count > 0 && b->rows[b->count - 1].time_ms < newest->newest_ms)
+        unread_last_row(b, s);
     b->scanned = s->scanned;
-    for (uint32_t i = 0; i < s->count; i++)
+    s->scanned = s->scanned_bytes = 0;
+    for (uint32_t i = 0; i < s->count; i++) {
         scan_tally_add(&b->tally, &s->queues[i].tally);
+        s->queues[i].tally = (struct scan_tally){0};
+    }
     b->left = unread(s);
     b->covered = before - b->left;
     b->next = b->left > 0 ? write_cursor(s, false) : NULL;
@@ -181,16 +202,33 @@ static void merge_queues(struct merge *merge)
     b->missing = s->missing;
 }
 
+static int open_scan(struct browse *b, struct scan *s, struct err *err)
+{
+    int rc = scan_open(s, b->site, &b->filter, err);
+    rc = rc != 0 ? rc : read_cursor(s, b->cursor, false, err);
+    return rc != 0 ? rc : read_cursor(s, b->since, true, err);
+}
+
 int browse_queues(struct browse *b, struct err *err)
 {
-    struct merge merge = {.b = b};
-    int rc = scan_open(&merge.scan, b->site, &b->filter, err);
-    rc = rc != 0 ? rc : read_cursor(&merge.scan, b->cursor, false, err);
-    rc = rc != 0 ? rc : read_cursor(&merge.scan, b->since, true, err);
+    struct scan s;
+    int rc = open_scan(b, &s, err);
     if (rc == 0)
-        merge_queues(&merge);
-    scan_close(&merge.scan);
+        read_page(b, &s, false);
+    scan_close(&s);
     return rc;
+}
+
+int browse_open(struct browse *b, struct scan *s, struct err *err)
+{
+    int rc = open_scan(b, s, err);
+    s->reads_ahead = true;
+    return rc;
+}
+
+void browse_next_page(struct browse *b, struct scan *s)
+{
+    read_page(b, s, true);
 }
 
 /* ---- the index of keys ---- */

@@ -50,10 +50,16 @@ struct browse {
 
 /* Read the queues of filter.topic. ERR_NO_ROUTE: no such topic; ERR_INVALID: a wrong cursor. */
 int browse_queues(struct browse *b, struct err *err) MUSTCHECK;
+/* For a caller that wants many pages in a row. Its scan stays open and reads ahead, and no row is older than one of a
+ * later page. The errors are those of browse_queues. Call scan_close in any case. */
+int browse_open(struct browse *b, struct scan *s, struct err *err) MUSTCHECK;
+/* Reads the next page of that scan. Call browse_release after each. */
+void browse_next_page(struct browse *b, struct scan *s);
 /* Look up filter.key in the brokers' indexes, topic by topic when the filter names none. */
 int browse_index(struct browse *b, struct err *err) MUSTCHECK;
 /* The one message with this offset id. Finding none is no error. */
 int browse_offset_id(struct browse *b, const char *id, struct err *err) MUSTCHECK;
+/* Frees the page. The first part of `b` stays, so that it can take another page. */
 void browse_release(struct browse *b);
 
 #endif

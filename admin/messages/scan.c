@@ -2,6 +2,7 @@
 #include "admin/messages/scan.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "admin/operations.h"
 #include "client/message/message.h"
@@ -11,6 +12,7 @@
 #include "common/protocol/queue_key.h"
 
 #define FIRST_STEP         8u
+#define STEADY_ANSWERS     16u /* After so many, a broker that limits the count is asked for more again. */
 #define SMALL_ANSWER_BYTES (96u << 10) /* twice as much still fits the 256 KiB that brokers give at once */
 #define OFFSET_MAX         (INT64_MAX / SCAN_QUEUES_MAX / 2) /* so that sums over queues cannot overflow */
 
@@ -94,25 +96,54 @@ static int narrow_by_time(const struct scan *s, struct scan_queue *q, struct err
     return rc;
 }
 
-static int add_queue(struct scan *s, const struct route_broker *b, const struct json *row, struct err *err)
+static int add_queue(struct scan *s, const struct route_broker *b, int32_t id, int64_t min, int64_t max,
+                     int64_t last_ms, struct err *err)
 {
-    struct queue_key key;
-    if (!queue_key_read(row, &key) || (s->filter.queue_id >= 0 && s->filter.queue_id != key.id))
+    if (s->filter.queue_id >= 0 && s->filter.queue_id != id)
         return 0;
     if (s->count == SCAN_QUEUES_MAX)
         return err_set(err, ERR_TOO_LARGE, "more than %u queues: name a broker or a queue", SCAN_QUEUES_MAX);
-    int64_t last_ms = json_get_i64(row, "lastUpdateTimestamp", 0);
-    struct scan_queue q = {
-        .broker = b, .id = key.id, .newest_ms = last_ms > 0 ? last_ms : INT64_MAX, .step = FIRST_STEP};
-    q.from = q.min = within(json_get_i64(row, "minOffset", 0), 0, OFFSET_MAX);
-    q.to = q.max = within(json_get_i64(row, "maxOffset", 0), q.min, OFFSET_MAX);
     s->queues = mem_grow(s->queues, s->count, &s->cap, sizeof *s->queues);
-    s->queues[s->count] = q;
-    struct scan_queue *added = &s->queues[s->count++];
-    int rc = narrow_by_time(s, added, err);
-    added->from = within(s->filter.min_offset, added->from, added->to);
-    if (s->filter.max_offset < added->to)
-        added->to = within(s->filter.max_offset + 1, added->from, added->to);
+    struct scan_queue *q = &s->queues[s->count++];
+    *q = (struct scan_queue){
+        .broker = b, .id = id, .newest_ms = last_ms > 0 ? last_ms : INT64_MAX, .step = FIRST_STEP};
+    q->from = q->min = within(min, 0, OFFSET_MAX);
+    q->to = q->max = within(max, q->min, OFFSET_MAX);
+    int rc = narrow_by_time(s, q, err);
+    q->from = within(s->filter.min_offset, q->from, q->to);
+    if (s->filter.max_offset < q->to)
+        q->to = within(s->filter.max_offset + 1, q->from, q->to);
+    return rc;
+}
+
+static int add_row(struct scan *s, const struct route_broker *b, const struct json *row, struct err *err)
+{
+    struct queue_key key;
+    if (!queue_key_read(row, &key))
+        return 0;
+    return add_queue(s, b, key.id, json_get_i64(row, "minOffset", 0), json_get_i64(row, "maxOffset", 0),
+                     json_get_i64(row, "lastUpdateTimestamp", 0), err);
+}
+
+static int ask_end(const struct scan *s, const struct route_broker *b, int32_t id, int32_t code,
+                   int64_t *offset, struct err *err)
+{
+    struct remoting_out request;
+    wire_about_queue(&request, code, NULL, s->filter.topic, id);
+    request_physical(&request);
+    return site_ask_offset(s->site, b, &request, offset, err);
+}
+
+/* A topic's statistics need the action Get. A consumer's key has only Sub, and must ask for each queue's ends. */
+static int add_routed_queues(struct scan *s, const struct route_broker *b, struct err *err)
+{
+    int rc = 0;
+    for (int32_t id = 0; rc == 0 && (uint32_t)id < MAX(b->read_queues, b->write_queues); id++) {
+        int64_t min = 0, max = 0;
+        rc = ask_end(s, b, id, GET_MIN_OFFSET, &min, err);
+        rc = rc != 0 ? rc : ask_end(s, b, id, GET_MAX_OFFSET, &max, err);
+        rc = rc != 0 ? rc : add_queue(s, b, id, min, max, 0, err);
+    }
     return rc;
 }
 
@@ -129,8 +160,10 @@ static void add_group(struct scan *s, const struct route_broker *b)
     struct err why;
     uint32_t first = s->count;
     int rc = site_group_json(s->site, b, &request, &doc, &why);
+    if (rc != 0 && asker_was_denied(s->site.asker) && MAX(b->read_queues, b->write_queues) > 0)
+        rc = add_routed_queues(s, b, &why);
     for (const struct json *row = site_first(doc, "offsetTable"); row && rc == 0; row = row->next)
-        rc = add_queue(s, b, row, &why);
+        rc = add_row(s, b, row, &why);
     json_free(doc);
     if (rc != 0) {
         missing_add(&s->missing, b->name, &why);
@@ -152,6 +185,8 @@ int scan_open(struct scan *s, struct site site, const struct scan_filter *filter
 
 void scan_close(struct scan *s)
 {
+    for (uint32_t i = 0; i < s->count; i++)
+        ask_abandon(s->queues[i].ahead);
     free(s->route);
     free(s->queues);
 }
@@ -173,20 +208,45 @@ struct pulled {
     int64_t next; /* the broker has looked this far: beyond the offset asked for, and q->to at most */
 };
 
-/* Release p->answer in any case. */
+static void write_pull(const struct scan *s, const struct scan_queue *q, int64_t offset, uint32_t most,
+                       struct remoting_out *request)
+{
+    wire_pull(request, &(struct pull_fields){.group = BROWSE_GROUP,
+                                             .topic = s->filter.topic,
+                                             .expression = "*",
+                                             .queue_id = q->id,
+                                             .offset = offset,
+                                             .max = (uint32_t)within(q->to - offset, 1, most)});
+    request_physical(request);
+    remoting_put_bool(request, FIELD_BROWSE, true);
+}
+
+/* The replica that answers moves to the front, or a long scan would wait for a silent one again and again. */
+static int ask_pull(struct scan *s, const struct scan_queue *q, struct remoting_out *request,
+                    struct answer *answer, struct err *err)
+{
+    struct route_broker *b = &s->route->brokers[q->broker - s->route->brokers];
+    const char *address = NULL;
+    int rc = site_reach_group(s->site, b, request, STR(""), answer, &address, err);
+    for (uint32_t i = 1; rc == 0 && i < b->replica_count; i++)
+        if (b->replicas[i].address == address) {
+            struct route_replica first = b->replicas[0];
+            b->replicas[0] = b->replicas[i];
+            b->replicas[i] = first;
+        }
+    return rc;
+}
+
+/* It asks unless `p` has its answer already. Release p->answer in any case. */
 static int pull(struct scan *s, const struct scan_queue *q, int64_t offset, uint32_t most, struct pulled *p,
                 struct err *err)
 {
-    struct remoting_out request;
-    wire_pull(&request, &(struct pull_fields){.group = TOOLS_GROUP,
-                                              .topic = s->filter.topic,
-                                              .expression = "*",
-                                              .queue_id = q->id,
-                                              .offset = offset,
-                                              .max = (uint32_t)within(q->to - offset, 1, most)});
-    request_physical(&request);
-    remoting_put_bool(&request, FIELD_BROWSE, true);
-    int rc = site_reach_group(s->site, q->broker, &request, STR(""), &p->answer, NULL, err);
+    int rc = 0;
+    if (!p->answer.body) {
+        struct remoting_out request;
+        write_pull(s, q, offset, most, &request);
+        rc = ask_pull(s, q, &request, &p->answer, err);
+    }
     if (rc != 0)
         return rc;
     p->next = within(answer_i64(&p->answer, "nextBeginOffset", offset), offset, q->to);
@@ -220,16 +280,72 @@ int scan_forward(struct scan *s, struct scan_queue *q, uint32_t most, scan_visit
     return rc;
 }
 
-/* Brokers read only forward, and stop at some bytes. An answer that ends before q->to would leave a hole. It is
- * dropped, and tells how many messages fit into one. */
-int scan_backward(struct scan *s, struct scan_queue *q, scan_visit *visit, void *arg, struct err *err)
+static int64_t next_begin(const struct scan_queue *q)
 {
-    struct pulled p = {0};
-    int64_t begin = within(q->to - q->step, q->from, q->to);
-    int rc = pull(s, q, begin, q->step, &p, err);
-    bool whole = p.next == q->to;
-    for (uint32_t i = p.count; rc == 0 && whole && i-- > 0;) {
-        const struct stored *m = &p.messages[i];
+    return within(q->to - q->step, q->from, q->to);
+}
+
+/* `current` is being read, and will then be as `rest`. A failure here only means that the pull is made later. */
+static void read_ahead(struct scan *s, struct scan_queue *current, const struct scan_queue *rest)
+{
+    while (s->reads_ahead && s->ahead_count < SCAN_AHEAD_MAX) {
+        struct scan_queue *owner = NULL;
+        const struct scan_queue *best = NULL;
+        for (struct scan_queue *q = s->queues; q < s->queues + s->count; q++) {
+            const struct scan_queue *unread = q == current ? rest : q;
+            if (!q->ahead && unread->from < unread->to && (!best || unread->newest_ms > best->newest_ms) &&
+                !missing_has(&s->missing, q->broker->name)) {
+                owner = q;
+                best = unread;
+            }
+        }
+        if (!owner)
+            return;
+        struct remoting_out request;
+        owner->ahead_from = next_begin(best);
+        owner->ahead_to = best->to;
+        write_pull(s, best, owner->ahead_from, best->step, &request);
+        owner->ahead = ask_begin(s->site.asker, best->broker->replicas[0].address, &request);
+        if (!owner->ahead)
+            return;
+        s->ahead_count++;
+    }
+}
+
+/* Returns the offset to read from. If that was asked for ahead, `answer` is set. */
+static int64_t take_ahead(struct scan *s, struct scan_queue *q, struct answer *answer)
+{
+    struct question *ahead = q->ahead;
+    if (!ahead)
+        return next_begin(q);
+    q->ahead = NULL;
+    s->ahead_count--;
+    if (q->ahead_to != q->to || q->ahead_from < q->from)
+        ask_abandon(ahead);
+    else if (ask_finish(s->site.asker, ahead, answer))
+        return q->ahead_from;
+    return next_begin(q);
+}
+
+/* An answer with half of what was asked shows a limit on the number of messages, such as RocketMQ's 32. */
+static void adapt_step(struct scan_queue *q, int64_t begin, const struct pulled *p)
+{
+    if (p->next < q->to) {
+        q->steady = 2 * (p->next - begin) == q->to - begin ? STEADY_ANSWERS : 0;
+        q->step = (uint32_t)(p->next - begin);
+    } else if (q->steady > 0) {
+        q->steady--;
+    } else if (p->answer.body->len < SMALL_ANSWER_BYTES) {
+        q->step = (uint32_t)within(2 * q->step, 1, SCAN_PULL_MAX);
+    }
+}
+
+static int visit_backward(struct scan *s, struct scan_queue *q, const struct pulled *p, scan_visit *visit,
+                          void *arg, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = p->count; rc == 0 && i-- > 0;) {
+        const struct stored *m = &p->messages[i];
         s->scanned++;
         q->to = m->queue_offset + 1;
         q->newest_ms = within(m->store_ms, 0, q->newest_ms);
@@ -237,12 +353,25 @@ int scan_backward(struct scan *s, struct scan_queue *q, scan_visit *visit, void 
         rc = verdict == CONTENT_MATCH ? visit(arg, q, m, err) : 0;
         q->tally.of[verdict] += rc == 0;
     }
-    if (rc == 0 && whole) {
-        q->to = begin;
-        if (p.answer.body->len < SMALL_ANSWER_BYTES)
-            q->step = (uint32_t)within(2 * q->step, 1, SCAN_PULL_MAX);
-    } else if (rc == 0) {
-        q->step = (uint32_t)(p.next - begin);
+    return rc;
+}
+
+/* Brokers read only forward, and stop at some bytes. An answer that ends before q->to would leave a hole. It is
+ * dropped, and tells how many messages fit into one. */
+int scan_backward(struct scan *s, struct scan_queue *q, scan_visit *visit, void *arg, struct err *err)
+{
+    struct pulled p = {0};
+    int64_t begin = take_ahead(s, q, &p.answer);
+    int rc = pull(s, q, begin, q->step, &p, err);
+    if (rc == 0)
+        adapt_step(q, begin, &p);
+    if (rc == 0 && p.next == q->to) {
+        struct scan_queue rest = *q;
+        rest.to = begin;
+        rest.newest_ms = p.count > 0 ? p.messages[0].store_ms : q->newest_ms;
+        read_ahead(s, q, &rest);
+        rc = visit_backward(s, q, &p, visit, arg, err);
+        q->to = rc == 0 ? begin : q->to;
     }
     answer_release(&p.answer);
     return rc;

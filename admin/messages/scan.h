@@ -12,6 +12,7 @@
 
 #define SCAN_QUEUES_MAX 4096u
 #define SCAN_PULL_MAX   256u /* messages in one answer */
+#define SCAN_AHEAD_MAX  8u   /* Limits the answers that a scan which reads ahead waits for, or holds. */
 #define SCAN_ENOUGH     1    /* from a scan_visit: stop, though nothing is wrong */
 
 /* Which messages. The texts are lent; NULL means any. */
@@ -46,6 +47,10 @@ struct scan_queue {
     uint32_t step;     /* messages that scan_backward asks for next */
     /* It counts what scan_backward has read, but for the message that is being visited. */
     struct scan_tally tally;
+    /* The rest is private. */
+    uint32_t steady;        /* For so many answers the step does not grow. */
+    struct question *ahead; /* It is the pull of ahead_from to ahead_to, or NULL. */
+    int64_t ahead_from, ahead_to;
 };
 
 struct scan {
@@ -56,6 +61,8 @@ struct scan {
     uint32_t count, cap;
     struct missing missing;
     int64_t scanned, scanned_bytes; /* whether they matched or not */
+    bool reads_ahead; /* If the caller sets it, scan_backward asks early for the newest of what is unread. */
+    uint32_t ahead_count;
 };
 
 /* Gets each message that matches, lent. Anything but 0 ends the reading and is returned; the message is unread then. */
