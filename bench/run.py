@@ -19,6 +19,7 @@ import cures
 import definitions
 import dev_start
 import distance
+import finding
 import growing
 import failover
 import filters
@@ -330,7 +331,8 @@ def ready():
 SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawdisk()), "closed": closed,
             "pipelined": pipelined, "half": half, "consume": consume, "pop": pops.pop, "lite": lite.lite,
             "failover": failover.failover, "restarts": failover.restarts,
-            "mqadmin": verbs.verbs, "definitions": definitions.section, "pipes": piping.section, "import": imports.section,
+            "mqadmin": verbs.verbs, "definitions": definitions.section, "pipes": piping.section, "find": finding.section,
+            "import": imports.section,
             "push": pushes.push, "consumers": kills.consumers, "order": kills.order, "busy": busy, "idle": idle,
             "outstanding": outstanding, "ready": ready, "dev": dev_start.section,
             "delete": delete, "transactions": later.transactions, "halves": later.halves,

@@ -16,6 +16,8 @@ static const char *const examples[] = {
     "group create billing --retries 5",
     "group alter billing --enabled false",
     "group delete billing --dry-run",
+    "message find Orders A-1042 --since -2h",
+    "message describe Orders 7F0000010FA018B4AAC2000000000000",
     "user list",
     "user describe shop",
     "user create shop --generate --passwordFile shop.key",

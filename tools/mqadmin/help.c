@@ -67,7 +67,7 @@ static void print_summary(const struct admin_verb *v, FILE *to)
 void help_daily(const struct admin_subject *const *subjects)
 {
     const char *daily =
-        "topicsList topicDescribe topicCreate produce tail groupList groupLag groupReset dlqResend "
+        "topicsList topicCreate produce tail messageFind groupList groupLag groupReset dlqResend "
         "userAllow profileUse doctor";
     printf("usage: mqadmin <subcommand> [NAME] [options]\n\n");
     for (struct str item; admin_next_item(&daily, " ", &item);) {

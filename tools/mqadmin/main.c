@@ -26,6 +26,7 @@
     X(daily_topic_verbs) \
     X(daily_group_verbs) \
     X(daily_user_verbs) \
+    X(daily_message_verbs) \
     X(profile_verbs) \
     X(cluster_verbs) \
     X(doctor_verbs) \

@@ -1,4 +1,6 @@
 /* trace.c - verbs that tell what has happened to a message: queryMsgTraceById and messageLife. */
+#include "tools/mqadmin/messages/trace.h"
+
 #include <inttypes.h>
 
 #include "admin/messages/inquiry.h"
@@ -116,7 +118,7 @@ static void report_life(struct admin *a, const struct life *l)
     }
 }
 
-static int message_life(struct admin *a, struct err *err)
+int trace_message_life(struct admin *a, struct err *err)
 {
     struct life l = {0};
     int rc = inquire_life(a->site, admin_value(a, 'i'), admin_value(a, 't'), trace_topic(a, 'r'), &l, err);
@@ -135,11 +137,10 @@ static int message_life(struct admin *a, struct err *err)
 static const struct admin_verb message_life_verb = {
     "messageLife",
     "Show a message's history, even without client traces",
-    message_life,
+    trace_message_life,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
     {{'i', "msgId", OPT_REQUIRED, "the id that its sender or a broker gave it"},
      {'t', "topic", OPT_VALUE, "where to look for a sender's id (all topics)"},
-     {'r', "traceTopic", OPT_VALUE, "topic of the clients' trace records (" TOPIC_TRACE ")"},
-     {'o', "otlp", OPT_FLAG, "print OpenTelemetry spans, as OTLP/JSON"}}};
+     LIFE_OPTIONS}};
 
 const struct admin_subject trace_verbs = {"Tracing", {&query_trace_verb, &message_life_verb}};
