@@ -58,6 +58,7 @@
     FIELD(bool, tls_files_are_refused, table, "tlsFilesRefused") \
     /* The replica and its cluster. The lists have the form "name;name;". */ \
     FIELD(json_name, version, table, "ledgermqVersion") \
+    FIELD(bool, is_development, table, "development") /* It runs with --dev. */ \
     FIELD(json_name, cluster_id, table, FIELD_CLUSTER_ID) \
     FIELD(json_name, cluster_id_setting, table, "clusterIdSetting") \
     FIELD(bool, audit_is_failing, table, "auditFailing") \

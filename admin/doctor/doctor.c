@@ -207,7 +207,7 @@ static void check_disk(const struct exam *e, const struct runtime_info *info, co
         info->disk_ratio > 0 && info->disk_ratio <= 1 ? (int64_t)(info->disk_ratio * 100 + 1e-6) : 0;
     if (info->disk_full.len > 0) {
         add_with_text(e, CHECK_DISK_FULL, DOCTOR_CRITICAL, at, "cause", info->disk_full);
-    } else if (percent >= limit - DISK_MARGIN_PERCENT) {
+    } else if (percent >= limit - DISK_MARGIN_PERCENT && !info->is_development) {
         struct doctor_finding *f = doctor_report_add(e->report, CHECK_DISK_HIGH,
                                                      percent >= limit ? DOCTOR_CRITICAL : DOCTOR_WARNING, at);
         doctor_set_number(f, "percent", percent);
@@ -444,10 +444,22 @@ static bool archives_differ(const struct group_facts *g)
     return false;
 }
 
+/* It is meant to run alone, on loopback and without backups. Who else can reach it still matters. */
+static void check_development(const struct exam *e, const struct group_facts *g,
+                              const struct doctor_place *at)
+{
+    check_replica(e, g, 0);
+    add_if(e, is_exposed(g, EXPOSURE_ACCESS), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, at);
+}
+
 static void check_group(const struct exam *e, const struct group_facts *g)
 {
     const struct replica_status *leader = doctor_leader_of(g);
     struct doctor_place at = doctor_place_of(str_of(g->route.name), STR(""), "");
+    if (g->route.replica_count == 1 && g->replicas[0].info.is_development) {
+        check_development(e, g, &at);
+        return;
+    }
     if (leader) {
         check_quorum(e, leader, &at);
         check_members(e, g, leader);

@@ -8,6 +8,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <limits.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -109,6 +110,21 @@ static int make_temporary_folder(struct dev *dev, struct conf *conf, struct err 
     return 0;
 }
 
+/* Retention by topic and compaction need an archive. It lies in the store's folder, under the broker's name. */
+static int add_archive(struct conf *conf, struct err *err)
+{
+    struct settings *s = conf->settings;
+    /* With an archive, logMaxBytes would no longer limit the folder. */
+    if (settings_archives(s) || s->archive.abandons || s->log_max_bytes > 0)
+        return 0;
+    char here[PATH_MAX] = "", url[sizeof "file://" + sizeof here + SETTINGS_DIR_MAX];
+    if (s->store_dir[0] != '/' && !getcwd(here, sizeof here))
+        return err_set(err, ERR_IO, "--data: the current folder has no path: %s", strerror(errno));
+    snprintf(url, sizeof url, "file://%s%s%s", here, *here ? "/" : "", s->store_dir);
+    s->archive.is_implied = true;
+    return conf_set(conf, "--data", STR("archiveUrl"), str_of(url), err);
+}
+
 /* ---- the announcement ---- */
 
 static void print_json(const char *remoting, const char *grpc, const char *folder)
@@ -171,8 +187,9 @@ int dev_open(const struct dev_options *options, struct conf *conf, struct dev **
     if (rc != 0)
         return rc;
     mask_stop_signals(SIG_BLOCK);
-    return conf_given(conf, "storePathRootDir").len > 0 ? check_named_folder(s->store_dir, err)
-                                                        : make_temporary_folder(dev, conf, err);
+    rc = conf_given(conf, "storePathRootDir").len > 0 ? check_named_folder(s->store_dir, err)
+                                                      : make_temporary_folder(dev, conf, err);
+    return rc != 0 ? rc : add_archive(conf, err);
 }
 
 void dev_attach(struct dev *dev, const struct front *f, struct loop *loop, void (*stop)(void *arg), void *arg)

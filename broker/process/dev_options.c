@@ -23,6 +23,9 @@ static const struct {
     {"serverSelectorThreads", "-1"},
     /* The first send waits until a segment is filled with zeros. */
     {"mappedFileSizeCommitLog", "4m"},
+    /* Its archive (dev.c) must fit a small container's memory. */
+    {"archiveObjectBytes", "4m"},
+    {"archiveCacheBytes", "8m"},
     /* Other programs fill a laptop's disk, so its percentage must neither refuse nor delete messages. */
     {"diskSpaceWarningFreeBytes", "0"},
     {"diskSpaceCleanForciblyRatio", "100"},

@@ -103,6 +103,8 @@ def code_of(page):
 def command_errors(command, subcommands):
     """Checks a command that begins with "mqadmin" or with a subcommand, whose name may be two words."""
     words = command.removeprefix("mqadmin ").lower().split()
+    if words[:2] == ["topic", "list"]:  # In one word, it is RocketMQ's subcommand.
+        words[0] = "topics"
     name = next((name for name in ("".join(words[:2]), *words[:1]) if name in subcommands), None)
     if name:
         yield from (f"there is no option {option}" for option in OPTION.findall(command) if option not in subcommands[name])

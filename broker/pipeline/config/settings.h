@@ -40,6 +40,7 @@ struct archive_settings {
     int64_t scrub_interval_ms, scrub_requests, scrub_bytes;
     char *adopting_origin;
     bool abandons;
+    bool is_implied; /* --dev has added the archive, so it keeps messages no longer than the log would. */
 };
 
 struct settings {

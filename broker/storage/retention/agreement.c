@@ -44,6 +44,8 @@ static int64_t archive_hours(const struct front *f)
 {
     int64_t hours = f->settings->archive.reserved_hours;
     bool is_default = hours == ARCHIVE_DEFAULT_HOURS && !is_set_for_group(f, KEEP_ARCHIVE_HOURS);
+    if (is_default && f->settings->archive.is_implied)
+        return f->settings->reserved_hours;
     return is_default ? MAX(hours, f->settings->reserved_hours) : hours;
 }
 

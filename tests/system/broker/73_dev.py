@@ -148,6 +148,38 @@ def first_use(root):
     dev.stop()
 
 
+def daily_work_has_no_dead_end(root):
+    dev = DevBroker(root, "--data", "data", "-D", "fileReservedTime=48")
+
+    def admin(line):
+        done = call(root, "mqadmin", *line.split(), NAMESRV_ADDR=dev.address)
+        assert done.returncode == 0, done
+        return done.stdout
+
+    def waiting_tail(topic):
+        tail = subprocess.Popen(["mqadmin", "tail", topic, "--count", "2", "-n", dev.address], env=dev_broker.environment(root),
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        brokers.PROCESSES.append(tail)
+        assert f"waiting for topic {topic}" in tail.stderr.readline()
+        return tail
+
+    tail, typo = waiting_tail("Later"), waiting_tail("Typo")
+    for body in b"1", b"2":
+        dev.client().put("Later", body)
+    typo.send_signal(signal.SIGINT)
+    assert [(each.communicate(timeout=brokers.WAIT_S)[0], each.returncode) for each in (tail, typo)] == [("1\n2\n", 0), ("", 0)]
+    assert call(root, "mqadmin", "tail", "Typo", "--exit", "-n", dev.address).returncode == 1
+    admin("topic create Week --retention 7d")
+    admin("topic create Table --compacted")
+    dev.stop()
+    os.rename(f"{root}/data", f"{root}/moved")
+    dev = DevBroker(root, "--data", "moved", "-D", "fileReservedTime=48")
+    assert admin("tail Later --exit") == "1\n2\n"
+    until(lambda: {row["topic"]: row["retention"] for row in json.loads(admin("topic list --long --json"))} == {
+        "Later": "2 d", "Table": "forever", "Week": "7 d"}, "each topic has its retention")
+    assert [(each["check"], each["severity"]) for each in json.loads(admin("doctor --json"))["findings"]] == []
+
+
 @long_case
 def tools(root):
     dev = DevBroker(root)
@@ -183,5 +215,5 @@ def nearly_full_disk(root):
 if __name__ == "__main__":
     MAY_MOUNT = len(sys.argv) > 1 and disks.may_mount()
     TESTS = (leaves_nothing_behind, keeps_a_named_folder, refuses_the_store_of_a_real_broker, bad_input, behind_mapped_ports,
-             first_use, tools, nearly_full_disk)
+             first_use, daily_work_has_no_dead_end, tools, nearly_full_disk)
     sys.exit(brokers.run((test.__name__, test) for test in TESTS))

@@ -60,7 +60,7 @@ def near_misses_get_a_suggestion(root):
         assert f"did you mean {meant}?" in user.admin(typed, 2), typed
     assert "did you mean" not in user.admin("xylophone", 2) + user.admin("topic list --xylophone", 2)
     assert "topic is missing" in user.admin("topic delete ''", 2) and "takes one topic" in user.admin("topic delete A B", 2)
-    assert "takes one" in user.admin("backlog A B", 2)
+    assert "takes one" in user.admin("backlog A B", 2) and "--all" in user.admin("dlq resend G", 2)
 
 
 def errors_name_what_was_typed(root):

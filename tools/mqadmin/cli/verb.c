@@ -213,9 +213,13 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
 static int check_complete(struct admin *a, struct err *err)
 {
     const struct admin_verb *v = a->verb;
-    for (const struct admin_option *o = v->options; o->name; o++)
-        if (o->kind != OPT_NAME && admin_option_is_required(o) && !admin_has(a, o->letter))
-            return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", a->name, o->letter, o->name);
+    for (const struct admin_option *o = v->options; o->name; o++) {
+        if (o->kind == OPT_NAME || !admin_option_is_required(o) || admin_has(a, o->letter))
+            continue;
+        if (o[1].kind == OPT_SHORTCUT && strchr(a->name, ' '))
+            return err_set(err, ERR_INVALID, "%s: give --%s or --%s", a->name, o->name, o[1].name);
+        return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", a->name, o->letter, o->name);
+    }
     const struct admin_option *name = admin_name_option(v);
     if (name && name->kind == OPT_NAME && str_of(admin_value(a, name->letter)).len == 0)
         return err_set(err, ERR_INVALID, "%s: the %s is missing", a->name, name->name);
@@ -363,8 +367,10 @@ int admin_bool(const struct admin *a, char letter, bool def, bool *out, struct e
 {
     const char *text = admin_value(a, letter);
     *out = text ? strcasecmp(text, "true") == 0 : def;
+    char option[ADMIN_NAME_SIZE];
     if (text && !*out && strcasecmp(text, "false") != 0)
-        return err_set(err, ERR_INVALID, "-%c %s: true or false is wanted", letter, text);
+        return err_set(err, ERR_INVALID, "%s %s: true or false is wanted", spell_option(a, letter, option),
+                       text);
     return 0;
 }
 

@@ -32,6 +32,8 @@ static void on_signal(int number)
 
 int stop_on_signals(void)
 {
+    if (event >= 0)
+        return event;
     event = eventfd(0, EFD_CLOEXEC);
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)(SA_RESTART | SA_RESETHAND)};
     sigaction(SIGINT, &action, NULL);

@@ -4,8 +4,8 @@
 
 #include <stdbool.h>
 
-/* Makes the first SIGINT or SIGTERM request the stop; a second one ends the process. Call it once. Returns a descriptor
- * that is readable from the request on. */
+/* Makes the first SIGINT or SIGTERM request the stop; a second one ends the process. Returns a descriptor that is
+ * readable from the request on. Later calls only return it again. */
 int stop_on_signals(void);
 /* Requests the stop, from any thread. */
 void stop_request(void);

@@ -1,9 +1,11 @@
 /* tail.c - tail: prints the messages of a topic as they come, one a line. */
 #include <inttypes.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "admin/absent.h"
 #include "admin/messages/jsonl.h"
+#include "admin/status.h"
 #include "client/route/logical.h"
 #include "common/base/escape.h"
 #include "common/files/stream.h"
@@ -168,12 +170,50 @@ static void report_absent_groups(struct admin *a, const struct read_options *o)
     a->exit_status = o->stops_at_end;
 }
 
+static bool lacks_topic(struct site site, const char *topic)
+{
+    struct route *route = NULL;
+    int rc = site_route(site, topic, &route, &(struct err){0});
+    free(route);
+    return rc == ERR_NO_ROUTE;
+}
+
+static bool is_development(struct site site)
+{
+    struct route *all = NULL;
+    struct runtime_info info = {0};
+    struct err ignored;
+    bool is = site_brokers(site, &all, &ignored) == 0 && all->broker_count == 1 &&
+              runtime_info_ask_group(site, all->brokers, &info, &ignored) == 0 && info.is_development;
+    json_free(info.doc);
+    free(all);
+    return is;
+}
+
+/* At a development broker the first send creates a topic, whereas elsewhere a missing one is a slip. Returns false if
+ * the user has given up. */
+static bool await_topic(struct admin *a, struct read_options *o)
+{
+    if (o->stops_at_end || !lacks_topic(a->site, o->filter.topic) || !is_development(a->site))
+        return true;
+    (void)stop_on_signals();
+    report_notice("waiting for topic %s to be created", o->filter.topic);
+    do
+        asker_pause(a->site.asker, IDLE_CHECK_MS);
+    while (!stop_is_requested() && !stream_has_no_reader(stdout) && lacks_topic(a->site, o->filter.topic));
+    if (o->from == START_BEFORE_END) /* All its messages are new. */
+        o->from = START_AT_BEGINNING;
+    return !stop_is_requested() && !stream_has_no_reader(stdout);
+}
+
 static int tail(struct admin *a, struct err *err)
 {
     struct tail t = {.a = a, .output = {stdout, isatty(STDOUT_FILENO)}};
     lmq_client *client = NULL;
     struct topic_reader *reader = NULL;
     int rc = read_options(&t, err);
+    if (rc == 0 && !await_topic(a, &t.options))
+        return 0;
     rc = rc != 0 ? rc : admin_start_client(a, CLIENT_PLAIN, &client, err);
     rc = rc != 0 ? rc : topic_reader_open(client, &t.options, &reader, err);
     if (rc == 0) {

@@ -257,6 +257,8 @@ void handle_runtime_info(struct request *req)
     jw_put_cstr(&w, "brokerVersionDesc", "V5_3_3");
     jw_put_u64_text(&w, "groupAddressConnections", address_clients_known(handlers->address_clients));
     jw_put_cstr(&w, "ledgermqVersion", LEDGERMQ_VERSION);
+    if (f->settings->dev)
+        jw_put_cstr(&w, "development", "true");
     jw_put_cstr(&w, FIELD_CLUSTER_ID, cluster_id_text(identity_id(f)).text);
     jw_put_cstr(&w, "clusterIdSetting",
                 cluster_id_text(cluster_id_parse(str_of(f->settings->cluster_id))).text);
