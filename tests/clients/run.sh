@@ -180,7 +180,7 @@ java_run() { # name of the build, then the arguments of the runner
 # Prints the first code block of a language in a page of docs/clients, with this run's nameserver, topic and groups.
 page_block() { # page, language, suffix for the names
     awk -v start='```'"$2" '$0 == start { inside = 1; next } inside && $0 == "```" { exit } inside' "$here/../../docs/clients/$1" |
-        sed -E "s/127\.0\.0\.1:9876/${NAMESRV_ADDR%%;*}/; s/([\"']|-t )Hello/&-$3/; s/hello-(producers|consumers)/&-$3/"
+        sed -E "s/127\.0\.0\.1:9876/${NAMESRV_ADDR%%;*}/; s/([\"']|create )Hello/&-$3/; s/hello-(producers|consumers)/&-$3/"
 }
 
 # Runs the program with which a client's page begins. Java's and Go's must end by themselves; Node's is ended.

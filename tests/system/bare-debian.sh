@@ -149,7 +149,7 @@ root13() {
     quick_start 1 | as root | tee "$work/shown"
     must "demo: all held"
     must "console: http://127.0.0.1:8082"
-    must "BODY: hello, ledger"
+    grep -x "hello, ledger" "$work/shown"
     must "LedgerMQ is ready for development"
     # Its text names two more demos. Here they are shorter.
     {
@@ -191,7 +191,7 @@ user12() {
     quick_start 2 | as newcomer | tee "$work/shown"
     must "demo: all held"
     must "console: http://127.0.0.1:8082"
-    must "BODY: hello, ledger"
+    grep -x "hello, ledger" "$work/shown"
     stage 12
     echo "cd ledgermq && make check-lint" | as newcomer
 }

@@ -74,7 +74,7 @@ def installation_page(root):
     assert "note" not in hosts.type("mqadmin doctor --json")
     assert sorted(os.listdir(f"{root}/hosts/{HOSTS[1]}/etc/ledgermq/tls")) == ["RaftNode00-n1", f"namesrv-{HOSTS[1]}"]
 
-    hosts.type(documented("security/README.md", "createUser")[0][0] + "cp -r prod/authority/client-shop 'the shop'")
+    hosts.type(documented("security/README.md", "user create")[0][0] + "cp -r prod/authority/client-shop 'the shop'")
     send = f"env -u LEDGERMQ_PROFILE mqadmin sendMessage -n {HOSTS[0]}:9876 -p x -t"
     key, tls = "--accessKeyFile shop.key", "--tlsConfigFile 'the shop/tls.properties'"
     assert "SEND_OK" in hosts.type(f"{send} Payments {key} {tls}")

@@ -19,7 +19,7 @@ SHOP = "shop", "the shop's secret"
 
 
 def definitions_in_git(root):
-    cluster = closed_cluster(root, ["broker-a"])
+    cluster = closed_cluster(root, ["RaftNode00"])
     key_file = write_secretly(root + "/admin.key", f"accessKey={ADMIN[0]}\nsecretKey={ADMIN[1]}\n")
     env = os.environ | {"PATH": f"{Path(os.environ['BIN']).resolve()}:{os.environ['PATH']}", "NAMESRV_ADDR": NAMESRV,
                         "LEDGERMQ_ACCESS_KEY_FILE": key_file, "SHOP_PASSWORD": SHOP[1]}
@@ -35,7 +35,7 @@ def definitions_in_git(root):
     shell("mqadmin diff -f cluster.yaml", want=3)
     for commands, shown in steps_of(page):
         expect_lines(commands, shown, shell(commands))
-    assert send_code(cluster.groups["broker-a"].replicas[0], SHOP, "orders") == 0
+    assert send_code(cluster.groups["RaftNode00"].replicas[0], SHOP, "orders") == 0
     shell("mqadmin exportDefinitions --yaml | mqadmin diff --prune -f -")
 
     names = ["no", "ON", "y", "True", "NULL", "123", "007", "0x1F", "0o17", "1e3", "1_000", "2026-03-01", "7d"]

@@ -37,7 +37,7 @@ def kill(cluster, name):
 
 
 def the_page_works(root):
-    Cluster(root, "a", of={"a": {"brokerName": "broker-a"}})
+    Cluster(root, "a", of={"a": {"brokerName": "RaftNode00"}})
     steps = steps_of(read_section("operate/mqadmin.md", "First steps").replace("mq1:9876", NAMESRV))
     assert steps
     for commands, shown in steps:
