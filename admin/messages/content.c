@@ -93,10 +93,30 @@ static void fold_case(struct str text, char *to)
         to[at] = (char)(text.p[at] >= 'A' && text.p[at] <= 'Z' ? text.p[at] + ('a' - 'A') : text.p[at]);
 }
 
+/* Most texts lack the needle. This rules them out by three of its bytes, at eight positions at a time. */
+static bool may_contain(struct str text, struct str needle)
+{
+    const uint64_t ones = JSONSTR_ONES, lower = ones * 0x20;
+    if (text.len < needle.len + 7)
+        return text.len >= needle.len;
+    size_t last = needle.len - 1, middle = last / 2, end = text.len - last - 8;
+    uint64_t wanted[] = {ones * (uint8_t)needle.p[0], ones * (uint8_t)needle.p[middle],
+                         ones * (uint8_t)needle.p[last]};
+    for (size_t at = 0;; at = MIN(at + 8, end)) {
+        const char *p = text.p + at;
+        uint64_t difference =
+            (get_le64(p) ^ wanted[0]) | (get_le64(p + middle) ^ wanted[1]) | (get_le64(p + last) ^ wanted[2]);
+        if (jsonstr_word_has(difference & ~lower, 0))
+            return true;
+        if (at == end)
+            return false;
+    }
+}
+
 /* Returns the needle's first byte in the text, or NULL. memmem is linear in glibc and musl. */
 static const char *find_literally(struct content *c, struct str text)
 {
-    if (text.len < c->needle.len)
+    if (!may_contain(text, c->needle))
         return NULL;
     char *folded = reserve(&c->folded, text.len);
     fold_case(text, folded);
@@ -129,7 +149,8 @@ static enum content_verdict match_text(struct content *c, struct str text)
 /* A short number would be found by chance in the ids and times that clients and brokers add. */
 static bool properties_have_text(struct content *c, struct str properties)
 {
-    if (c->is_needle_ascii && !has_byte(properties, '\\') && !find_literally(c, properties))
+    if ((c->is_needle_ascii || jsonstr_is_utf8(properties)) && !has_byte(properties, '\\') &&
+        !find_literally(c, properties))
         return false;
     for (struct str name, value; props_next(&properties, &name, &value);)
         if (match_text(c, value) == CONTENT_MATCH &&

@@ -103,7 +103,7 @@ static size_t comment_len(struct str text)
     return str_starts(text, "//") ? text.len : 0;
 }
 
-static void skip_comments(struct parser *ps)
+__attribute__((noinline)) static void skip_comments(struct parser *ps)
 {
     for (size_t len = 1; len > 0; ps->p += len) {
         struct str rest = {ps->p, (size_t)(ps->end - ps->p)};
@@ -111,14 +111,14 @@ static void skip_comments(struct parser *ps)
     }
 }
 
-static void blanks(struct parser *ps)
+static inline void blanks(struct parser *ps)
 {
     ps->p += jsonstr_blanks(ps->p, ps->end) - ps->p;
     if (ps->file_text)
         skip_comments(ps);
 }
 
-static bool take(struct parser *ps, char c)
+static inline bool take(struct parser *ps, char c)
 {
     blanks(ps);
     if (ps->p >= ps->end || *ps->p != c)

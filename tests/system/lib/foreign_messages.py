@@ -1,5 +1,6 @@
 """The console's messages and dead letters at a broker of RocketMQ, whose nameserver is NAMESRV_ADDR: with-rocketmq.sh."""
 
+import json
 import os
 import sys
 
@@ -33,6 +34,13 @@ def messages_at_rocketmq(root):
     assert api.get("/messages", topic=TOPIC, key="all")["why"] == "capped"
     stored = api.get(f"/messages/{sent[70]}")["storeTimestamp"]
     assert sent[70] in found(topic=TOPIC, to=stored, **{"from": stored})
+
+    def searched(*options):
+        lines = mqadmin.admin("message", "find", TOPIC, "--json", *options).splitlines()
+        return [json.loads(line)["offsetMsgId"] for line in lines][::-1]
+
+    assert searched("ALL K") == sent and searched("k149") == searched("--key", "k149") == searched("--id", sent[149]) == sent[149:]
+    assert "incomplete" in mqadmin.admin("message", "find", TOPIC, "--key", "all", want=1)
 
     shop.commit("console-idlers", TOPIC, 1)
     shop.fail(GROUP, TOPIC, 7)

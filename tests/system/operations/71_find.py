@@ -167,6 +167,16 @@ def the_key_of_a_consumer_is_enough(root):
 
 
 @long_case
+def a_hit_waits_for_the_newer_ones_of_later_pages(root):
+    client = start(root, queues=2).at("a")
+    client.put("T", b"old hit", 0)
+    for body in [b"\0" * (1 << 20)] * 10 + [b"new hit"] + [b"\0" * (1 << 20)] * 70:  # A page reads 64 MiB at most.
+        client.put("T", body, 1)
+    client.put("T", b"last", 0)
+    assert bodies("hit") == ["new hit", "old hit"]
+
+
+@long_case
 def archived_messages_are_found(root):
     start_nameserver(root)
     group = Archived(root, namesrvAddr=NAMESRV, logMaxBytes=0)
@@ -192,4 +202,5 @@ def all_pieces_of_a_static_topic_are_searched(root):
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in (
         conditions_and_output, a_search_in_parts_has_each_message_once, the_key_of_a_consumer_is_enough,
-        archived_messages_are_found, all_pieces_of_a_static_topic_are_searched)]))
+        a_hit_waits_for_the_newer_ones_of_later_pages, archived_messages_are_found,
+        all_pieces_of_a_static_topic_are_searched)]))

@@ -289,7 +289,7 @@ static int find_messages(struct admin *a, struct err *err)
 
 static const struct admin_verb find_verb = {
     "messageFind",
-    "Find messages by a text, a JSON field, SQL, a key or an id, newest first",
+    "Find messages by a text, a JSON field, SQL, a key or an id, newest first; --json prints a line for each",
     find_messages,
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_NAME, "topic name"},

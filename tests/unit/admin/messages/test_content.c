@@ -74,6 +74,19 @@ START_TEST(a_text)
 }
 END_TEST
 
+START_TEST(a_text_is_found_at_each_position)
+{
+    for (size_t size = _i; size < 40; size++)
+        for (size_t at = 0; at + _i <= size; at++) {
+            char *body = memset(mem_new(size, 1), '.', size), text[16] = "";
+            memcpy(body + at, "Abc-DEF-ghi", _i);
+            memcpy(text, "aBC-def-GHi", _i);
+            ck_assert_str_eq(text_in(text, (struct stored){.body = {body, size}}), "match");
+            free(body);
+        }
+}
+END_TEST
+
 static const char order[] =
     "{\"order\":{\"id\":7,\"no\":\"0042\",\"sum\":19.90,\"big\":9007199254740993,\"paid\":true,\"note\":null,"
     "\"ten\":10,\"by\":\"Ann \\u5f20\",\"none\":\"\"},\"items\":[{\"sku\":\"A1\"},{\"sku\":\"B=2\"}],"
@@ -262,6 +275,7 @@ int main(void)
     TCase *t = tcase_create("content");
     tcase_set_timeout(t, 60);
     tcase_add_loop_test(t, a_text, 0, COUNT(texts));
+    tcase_add_loop_test(t, a_text_is_found_at_each_position, 1, 12);
     tcase_add_loop_test(t, a_field, 0, COUNT(fields));
     tcase_add_test(t, json_as_senders_write_it);
     tcase_add_test(t, json_has_a_limit);
