@@ -84,30 +84,12 @@ static bool has_wanted_trait(const struct api_request *rq, const void *topic)
     return !has_any && listing_wants(rq, "trait", "none");
 }
 
-struct kept {
-    int64_t minutes;
-    const char *by; /* NULL if the broker does not tell */
-};
-
-/* A topic's own policy counts only in an archive. */
-static struct kept kept_at(const struct share *share)
-{
-    const struct source *s = share->source;
-    if (!s->has_retention)
-        return (struct kept){-1, NULL};
-    if (!s->has_archive || !(share->traits & TRAIT_ARCHIVED))
-        return (struct kept){s->log_hours * INT64_C(60), "log"};
-    if (share->kept_minutes == RESERVE_DEFAULT)
-        return (struct kept){s->archive_hours * INT64_C(60), "archive"};
-    return (struct kept){share->kept_minutes, "topic"};
-}
-
 static void put_retention(struct jw *w, const struct census_topic *t)
 {
-    struct kept least = t->shares ? kept_at(t->shares) : (struct kept){0};
+    struct kept_time least = t->shares ? share_kept(t->shares) : (struct kept_time){0};
     bool differs = false;
     for (const struct share *share = t->shares; share; share = share->next) {
-        struct kept kept = kept_at(share);
+        struct kept_time kept = share_kept(share);
         differs |= kept.minutes != least.minutes;
         least = kept.minutes < least.minutes ? kept : least;
     }

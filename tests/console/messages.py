@@ -5,6 +5,7 @@ import json
 import os
 import pathlib
 import random
+import shlex
 import sys
 import time
 
@@ -14,6 +15,7 @@ from browser import WEB, Browser  # noqa: E402
 import console  # noqa: E402
 import post  # noqa: E402
 from brokers import run, until  # noqa: E402
+from mqadmin import admin  # noqa: E402
 from post import HOSTILE, SCRIPT, Post, now, routed  # noqa: E402
 
 PICTURES = os.environ.get("PICTURES")
@@ -167,6 +169,10 @@ def check_contents(page, shop, root):
         page.until(lambda: sorted(offsets(page), reverse=True) == hits, f"{words} finds {hits}")
     page.click("Search the bodies")
     page.sees("called", "mark")
+    search(page, "text:Ann Smith sql:KEYS = 'called' broker:broker-a queue:0 after:1h")
+    page.until(lambda: offsets(page) == [0], "one of two")
+    printed = admin(*shlex.split(page.copied("Copy the mqadmin command"))[1:])
+    assert "Ann Smith" in printed and "has called" not in printed
     search(page, "field:id=9")
     for text in "No message found", "Messages\n5", "Passed over\n1 binary · 1 not JSON", "Without that field\n1":
         page.sees(text)
@@ -312,6 +318,8 @@ def check_direction_marks(page, shop):
     marks = "\u061c\u200e\u200f\u202a\u202b\u202c\u202d\u202e\u2066\u2067\u2068\u2069"
     text = f"pay{marks}gpj.exe"
     name = shop.mail("Texts", json.dumps({"file": text}, ensure_ascii=False).encode(), TAGS=text, KEYS=text, **{text: text})
+    page.go("/messages?q=topic:Texts")
+    assert not set(marks) & set(page.copied("Copy as text"))
     for address in "/messages?q=topic:Texts", f"/messages/{name}", f"/messages/{name}?as=text", f"/topics/{console.quote(text)}":
         page.go(address)
         page.sees(text.encode("unicode_escape").decode())

@@ -42,24 +42,17 @@ def shows(page, table, field, texts):
     page.until(lambda: [row[field] for row in page.rows(table)] == texts, f"{field} is {texts}")
 
 
-def copied(page, item):
-    page.run("window.copied = null; addEventListener('copy', e => window.copied = e.clipboardData.getData('text/plain'))")
-    page.click("Copy the table")
-    page.click(item)
-    return page.until(lambda: page.run("return window.copied ?? document.querySelector('textarea')?.value"), "a copy")
-
-
 def numbers_equal_mqadmins(page):
     page.open(TOPIC_PAGE)
     shows(page, QUEUES, "diff", ["5", "15", "25", "–"])
     page.find("[data-field=diff] .unknown[title*='never committed']")
-    assert copied(page, "Copy the mqadmin command") == f"mqadmin consumerProgress -g '{GROUP}' -t '{TOPIC}' -s true"
+    assert page.copied("Copy the mqadmin command") == f"mqadmin consumerProgress -g '{GROUP}' -t '{TOPIC}' -s true"
     printed = mqadmin.value("consumerProgress", "-g", GROUP, "-t", TOPIC, "-s", "true")["queues"]
     for field in "queueId", "brokerOffset", "consumerOffset", "diff":
         shows(page, QUEUES, field, ["–" if row[field] is None else str(row[field]) for row in printed])
-    rows = list(csv.DictReader(copied(page, "Copy as CSV").splitlines()))
+    rows = list(csv.DictReader(page.copied("Copy as CSV").splitlines()))
     assert [row["Diff"] for row in rows] == ["5", "15", "25", ""] and rows[0]["Client"] == "'" + SCRIPT, rows
-    lines = copied(page, "Copy as text").splitlines()
+    lines = page.copied("Copy as text").splitlines()
     assert lines[2][lines[0].index("Diff"):].startswith("15 "), lines
 
 
@@ -215,7 +208,7 @@ def many_topics(root):
         wanted = [name for name in names if "99" in name]  # more than one answer holds
         page.go("/topics?q=99")
         page.sees(f"{len(wanted):,} rows")
-        assert [line.split(",")[0] for line in copied(page, "Copy as CSV").splitlines()[1:]] == wanted
+        assert [line.split(",")[0] for line in page.copied("Copy as CSV").splitlines()[1:]] == wanted
 
 
 def wide_topic(root):

@@ -11,7 +11,7 @@ import {
 import {openPlan} from '../parts/plan.js';
 import {once, redraw, remember} from '../parts/screen.js';
 import {needs, session} from '../parts/session.js';
-import {command} from '../parts/table-text.js';
+import {command, shellWord} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
@@ -233,12 +233,11 @@ function nothingFound(search) {
     ];
 }
 
-function commandOf({topic, key, text, field, sql, tag = '*', minOffset, from = 0, to}) {
-    if (text || field || sql || minOffset >= 0)
-        return null;
-    const verb = topic
-        && (key ? command`queryMsgByKey -t ${topic} -k ${key}` : command`printMsg -t ${topic} -s ${tag}`);
-    return verb && [verb, from && `-b ${from}`, to && `-e ${to}`].filter(Boolean).join(' ');
+// The command takes no offsets.
+function commandOf({topic, key, text, field, sql, tag, broker, queueId, minOffset, from, to}) {
+    const options = Object.entries({key, text, field, sql, tag, brokerName: broker, queueId, since: from, until: to})
+        .filter(([, value]) => value !== undefined).map(([option, value]) => `--${option} ${shellWord(value)}`);
+    return topic && minOffset === undefined && [command`message find ${topic}`, ...options].join(' ');
 }
 
 function offsetPager({minOffset, maxOffset}) {

@@ -15,7 +15,7 @@ export function command(texts, ...values) {
 }
 
 // A terminal acts on a pasted Ctrl-C before the shell sees any quote, and what follows would be a new command.
-function shellWord(value) {
+export function shellWord(value) {
     const spelled = control => `'$'${encodeURIComponent(control).replaceAll('%', '\\x')}''`;
     return /^[\w%.:@-]+$/.test(value) ? value
         : `'${value.replaceAll("'", "'\\''").replace(/[\p{Cc}\p{Bidi_Control}]/gu, spelled)}'`;

@@ -159,6 +159,13 @@ class Browser:
         """The drawn rows of the table with this id, each as {field: text}."""
         return self.run(ROWS, table)
 
+    def copied(self, item):
+        """What this item of the table's menu puts on the clipboard."""
+        self.run("window.copied = null; addEventListener('copy', e => window.copied = e.clipboardData.getData('text/plain'))")
+        self.click("Copy the table")
+        self.click(item)
+        return self.until(lambda: self.run("return window.copied ?? document.querySelector('textarea')?.value"), "a copy")
+
     def address(self):
         return self.driver.current_url.removeprefix(self.url)
 
