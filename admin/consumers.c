@@ -1,6 +1,8 @@
 /* consumers.c - see consumers.h. */
 #include "admin/consumers.h"
 
+#include <stdlib.h>
+
 int consumers_lags(struct site site, const struct route_broker *b, const char *group, const char *topic,
                    struct lags *l, struct err *err)
 {
@@ -13,6 +15,24 @@ int consumers_lags(struct site site, const struct route_broker *b, const char *g
         lags_add(l, json_root(doc));
     json_free(doc);
     return rc;
+}
+
+int consumers_check_retries(struct site site, const struct route *groups, const char *group, struct err *err)
+{
+    struct lags l = {0};
+    bool may_read = false;
+    for (uint32_t i = 0; i < groups->broker_count; i++)
+        may_read |= consumers_lags(site, &groups->brokers[i], group, NULL, &l, &(struct err){0}) != 0;
+    for (uint32_t i = 0; i < l.count; i++)
+        may_read |= str_starts(str_of(l.rows[i].queue.topic), RETRY_PREFIX) &&
+                    (l.rows[i].offset >= 0 || l.rows[i].client[0]);
+    free(l.rows);
+    if (may_read || !l.pop)
+        return 0;
+    return err_set(err, ERR_INVALID,
+                   "group %s receives by POP, and does not read its retry topic. Resend to a topic, for all "
+                   "groups that read it: mqadmin dlq resend with --topic",
+                   group);
 }
 
 int consumers_members(struct site site, const struct route_broker *b, const char *group,

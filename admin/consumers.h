@@ -13,6 +13,11 @@
 int consumers_lags(struct site site, const struct route_broker *b, const char *group, const char *topic,
                    struct lags *l, struct err *err) MUSTCHECK;
 
+/* Fails with ERR_INVALID if the group receives by POP and has never read its retry topic, as with gRPC's clients.
+ * Dead letters that are resent there would reach nobody. It passes a group about which `groups` do not tell. */
+int consumers_check_retries(struct site site, const struct route *groups, const char *group,
+                            struct err *err) MUSTCHECK;
+
 /* The group's ConsumerConnection (203); one member's ConsumerRunningInfo (307). json_free(*out). */
 int consumers_members(struct site site, const struct route_broker *b, const char *group,
                       struct json_doc **out, struct err *err) MUSTCHECK;

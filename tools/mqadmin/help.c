@@ -111,7 +111,7 @@ void help_options(const struct admin_verb *v)
         if (o == admin_name_option(v))
             printf(admin_option_is_required(o) ? " NAME" : " [NAME]");
         else if (admin_option_stands_alone(o))
-            printf(" <%s>", o->name);
+            printf(admin_option_is_required(o) ? " <%s>" : " [%s]", o->name);
     printf(" [options]: %s\n", v->meaning);
     bool takes_time = false;
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {

@@ -19,6 +19,7 @@ static const struct synonym {
     const char *ours, *theirs;
 } synonyms[] = {{"groupList", "consumers"},
                 {"groupLag", "lag"},
+                {"messageFind", "find search grep"},
                 {"tail", "consume sub subscribe read follow"},
                 {"produce", "pub publish send"},
                 {"doctor", "health status check"},

@@ -20,7 +20,7 @@ from grpc_consumer import SERVICE, Consumer, code_in
 from selection import long_case
 
 PUT_TOPIC, UPDATE_CONFIG, ROUTE, TOPIC_CONFIG = 17, 25, 105, 351
-NO_TOPIC, GRPC_OK, LITE_SIMPLE_CONSUMER = 17, 20000, 6
+NO_TOPIC, GRPC_OK, SIMPLE_CONSUMER, LITE_SIMPLE_CONSUMER = 17, 20000, 3, 6
 FIFO, LITE = {6: 2, 17: "key"}, {6: 5, 21: "chat"}
 
 
@@ -180,6 +180,22 @@ def daily_work_has_no_dead_end(root):
     assert [(each["check"], each["severity"]) for each in json.loads(admin("doctor --json"))["findings"]] == []
 
 
+def dead_letters_of_a_grpc_group_go_where_it_reads(root):
+    dev = DevBroker(root)
+    consumer = Consumer(dev.grpc_port, "T", "G")
+    consumer.announce(SIMPLE_CONSUMER)
+    consumer.heartbeat(SIMPLE_CONSUMER)
+    consumer.send(b"again")
+    assert code_in(consumer.dead_letter(*consumer.take(1))) == GRPC_OK
+    resend = "mqadmin", "dlq", "resend", "G", "--all", "-n", dev.address
+    refused = call(root, *resend)
+    assert refused.returncode == 1 and "--topic" in refused.stderr, refused
+    assert call(root, *resend, "--topic", "T").returncode == 0 and consumer.take(1)[0].body == b"again"
+    # Java's remoting client pulls its retry topic beside the topics that it pops.
+    dev.client().call(brokers.OFFSET_PUT, {"consumerGroup": "G", "topic": "%RETRY%G", "queueId": 0, "commitOffset": 0})
+    until(lambda: call(root, *resend).returncode == 0, "a group that reads its retry topic is served")
+
+
 @long_case
 def tools(root):
     dev = DevBroker(root)
@@ -215,5 +231,5 @@ def nearly_full_disk(root):
 if __name__ == "__main__":
     MAY_MOUNT = len(sys.argv) > 1 and disks.may_mount()
     TESTS = (leaves_nothing_behind, keeps_a_named_folder, refuses_the_store_of_a_real_broker, bad_input, behind_mapped_ports,
-             first_use, daily_work_has_no_dead_end, tools, nearly_full_disk)
+             first_use, daily_work_has_no_dead_end, dead_letters_of_a_grpc_group_go_where_it_reads, tools, nearly_full_disk)
     sys.exit(brokers.run((test.__name__, test) for test in TESTS))

@@ -125,7 +125,8 @@ def a_whole_file_is_one_message(root):
     pathlib.Path(root, "file").write_bytes(data)
     assert json.loads(sh(f"mqadmin produce T --whole -f {root}/file --json")[0]) == {"acknowledged": 1}
     assert sh("mqadmin tail T -e --format %v")[0] == data
-    for options, given, cause in (("--whole", b"", "1 to"), ("--whole", bytes(64 << 20), "1 to"), ("--whole -K :", b"a:b", "no lines"),
+    for options, given, cause in (("--whole", b"", "1 to"), ("--whole", bytes(64 << 20), "1 to"),
+                                  ("--whole -K :", b"a:b", "no lines"),
                                   ("--whole --input json", b"{}", "no lines"), ("--input csv", b"a", "text or json"),
                                   ("--delay soon", b"a", "--delay"), ("--raw", b"\nb\n", "line 1: it is empty")):
         assert cause in sh(f"mqadmin produce T {options}", given, want=1)[1], options
@@ -135,7 +136,7 @@ def a_whole_file_is_one_message(root):
 def formats_are_chosen_apart(root):
     start(root)
     line = b'{"body":"inner"}\n'
-    assert json.loads(sh("mqadmin produce T -K '\"' --input text --json -T A -p color=red", b'k"' + line)[0]) == {"acknowledged": 1}
+    assert sh("mqadmin produce T -K = --input text --json -T A -p color=red", b"k=" + line)[0] == b'{"acknowledged":1}\n'
     assert sh("mqadmin produce T -k k --input json", line)[0] == b""
     assert sh("mqadmin tail T -e")[0] == line + b"inner\n"
     first = json.loads(sh("mqadmin tail T -c 1 -o beginning --json")[0])

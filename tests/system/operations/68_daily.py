@@ -87,14 +87,15 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
                         ("resetOffset -g G -t U -s end", [2, 3]), ("resetOffset -g G -t T -s beginning", [0, 3])):
         user.admin(line)
         assert offsets() == after, line
-    for line, cause in (("G", "--to"), ("G --to end --offset 1", "--to"), ("G --offset 1", "--queue"), ("Typo --to end", "--topic"),
-                        ("G --to end --queue 0", "--broker"), ("G --to soon", "--to soon is no time"),
+    for line, cause in (("G", "--to"), ("G --to end --offset 1", "--to"), ("G --offset 1", "--queue"),
+                        ("Typo --to end", "--topic"), ("G --to end --queue 0", "--broker"),
+                        ("G --to soon", "--to soon is no time"),
                         ("Typo --to end --topic T", "Typo"), ("G --to end --topic ''", "topic")):
         assert cause in user.admin(f"group reset {line}", 1), line
     assert offsets() == [0, 3]
     for line in "group lag G", "group lag", "backlog G":
         until(lambda line=line: {row["topic"]: row["lag"] for row in user.value(line)} == {"T": 3, "U": 0}, line)
-    remedies = until(lambda: re.findall("^ +mqadmin (.*)", user.admin("group lag G"), re.M), "the group is seen to have no client")
+    remedies = until(lambda: re.findall("^ +mqadmin (.*)", user.admin("group lag G"), re.M), "the group lacks clients")
     for line in remedies:
         assert line.startswith("group ") and "dry run" in user.admin(line), line
     assert "mqadmin group " not in user.admin("backlog G")

@@ -1,6 +1,7 @@
 /* dlq.c - dlqList, dlqResend, dlqExport: messages that a consumer group could not handle (admin/messages/resend.h). */
 #include <inttypes.h>
 
+#include "admin/consumers.h"
 #include "admin/messages/jsonl.h"
 #include "admin/messages/overwrite_guard.h"
 #include "admin/messages/resend.h"
@@ -224,6 +225,8 @@ static int dlq_resend(struct admin *a, struct err *err)
     lmq_client *client = NULL;
     int rc = read_wishes(&r, a, err);
     rc = rc != 0 ? rc : open_letters(a, &r.letters, err);
+    if (rc == 0 && !admin_has(a, 't'))
+        rc = consumers_check_retries(a->site, r.letters.scan.route, admin_value(a, 'g'), err);
     if (rc == 0 && admin_has(a, 't') && !admin_has(a, 'O'))
         rc = overwrite_guard_open(&r.guard, a->site, admin_value(a, 't'), err);
     rc = rc != 0 ? rc : admin_start_producer(a, CLIENT_PLAIN, &client, &r.producer, err);

@@ -271,11 +271,11 @@ static int take_line(struct produce *p, struct str text, struct err *err)
     return rc;
 }
 
-/* Afterwards p->line is the first line that was not taken. */
+/* `input` is NULL with --whole. Afterwards p->line is the first line that was not taken. */
 static int take_lines(struct produce *p, FILE *input, struct err *err)
 {
     p->line = 1;
-    if (p->whole)
+    if (!input)
         return take_line(p, (struct str){p->whole, p->whole_len}, err);
     struct user_lines *lines =
         user_lines_new(fileno(input), p->reads_json ? JSONL_MAX_BYTES : LARGE_BODY_MAX);
