@@ -1,6 +1,7 @@
 /* content.c - compiles a condition on what a message contains, and matches messages with it; see content.h. */
 #include "admin/messages/content.h"
 
+#include <ctype.h>
 #include <iconv.h>
 #include <sys/param.h>
 
@@ -11,8 +12,9 @@
 #include "common/protocol/reserved_properties.h"
 #include "common/sql/sql.h"
 
-#define UTF8_BOM      "\xEF\xBB\xBF"
-#define FIELD_EXAMPLE "such as order.id=7 or items[0].sku=A1"
+#define UTF8_BOM        "\xEF\xBB\xBF"
+#define VALUE_TRIES_MAX 16 /* Limits the places at which a value is looked for without parsing. */
+#define FIELD_EXAMPLE   "such as order.id=7 or items[0].sku=A1"
 
 /* Memory that is used again for each message. */
 struct scratch {
@@ -23,6 +25,7 @@ struct scratch {
 struct content {
     char *field;            /* It holds `path` and `value`, and is NULL if no field is asked for. */
     struct str path, value; /* The path has no leading "$." */
+    struct str name;        /* It is the last name in the path. */
     struct str needle;      /* It is the text, or else the field's value, in lower case. It is owned. */
     bool has_text, is_needle_ascii, is_field_ascii;
     struct sql *sql;
@@ -230,11 +233,37 @@ static enum content_verdict match_node(const struct json *node, struct str path,
     return best;
 }
 
+/* Returns true if the value is only in the middle of words, at the beginning of longer numbers, or nowhere. */
+static bool lacks_value(struct str json, struct str value)
+{
+    const char *at = json.p, *end = json.p + json.len;
+    for (int tries = 0; tries < VALUE_TRIES_MAX; tries++) {
+        at = memmem(at + 1, (size_t)(end - at - 1), value.p, value.len);
+        if (!at)
+            return true;
+        const char *next = at + value.len;
+        if (!isalnum((unsigned char)at[-1]) && !(next < end && *next >= '1' && *next <= '9'))
+            return false;
+    }
+    return false;
+}
+
+/* Parsing takes longer than reading. It is spared if a body in brackets has the name but not the value. */
+static bool is_ruled_out(const struct content *c, struct str body)
+{
+    struct str json = str_trim(body);
+    return json.len >= 2 && strchr("{[", json.p[0]) && strchr("}]", json.p[json.len - 1]) &&
+           c->value.len > 0 && !has_byte(json, '\\') && lacks_value(json, trim_fraction(c->value)) &&
+           memmem(json.p, json.len, c->name.p, c->name.len);
+}
+
 static enum content_verdict match_field(struct content *c, struct str body)
 {
+    bool is_readable = decode(c, &body) || c->is_field_ascii;
+    if (is_readable && is_ruled_out(c, body))
+        return CONTENT_NO_MATCH;
     if (str_starts(body, UTF8_BOM))
         body = skip(body, strlen(UTF8_BOM));
-    bool is_readable = decode(c, &body) || c->is_field_ascii;
     /* The limit grows with the body, or fastjson's references could make much work of a few bytes. */
     uint32_t values_max = (uint32_t)MIN(body.len + 1, CONTENT_JSON_VALUES_MAX);
     struct json_doc *doc;
@@ -354,6 +383,10 @@ static int compile_field(struct content *c, const char *typed, struct err *err)
     if (!has_byte(text, '=') || !is_path(c->path))
         return err_set(err, ERR_INVALID, "the field \"%.80s\" is not PATH=VALUE, " FIELD_EXAMPLE, typed);
     c->value = unquote(str_trim(str_starts(rest, "=") ? skip(rest, 1) : rest));
+    for (struct str names = c->path; names.len > 0;)
+        c->name = str_cut(&names, '.');
+    struct str indexes = c->name;
+    c->name = str_cut(&indexes, '[');
     c->is_field_ascii = is_ascii(text);
     set_needle(c, c->value);
     return 0;

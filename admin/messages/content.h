@@ -26,7 +26,7 @@ struct content_query {
 
 enum content_verdict {
     CONTENT_MATCH,
-    CONTENT_NO_MATCH,
+    CONTENT_NO_MATCH, /* A body in brackets with the field's name and without its value is not parsed, and gets this. */
     CONTENT_NO_FIELD, /* The body is JSON, and the path leads nowhere in it. */
     /* From here on, the body was passed over. */
     CONTENT_BINARY,      /* It has a NUL byte. */

@@ -99,6 +99,7 @@ static const char *const fields[][2] = {
     {"order.id=70", "noMatch"},
     {"order.id=", "noMatch"},
     {"order.none=", "match"},
+    {"order.absent=5", "noField"},
     {"order.no=0042", "match"},
     {"order.no=42", "noMatch"},
     {"order.sum=19.9", "match"},
@@ -130,6 +131,11 @@ static const char *const fields[][2] = {
 START_TEST(a_field)
 {
     ck_assert_str_eq(field_in(fields[_i][0], str_of(order)), fields[_i][1]);
+    /* A body without a backslash may be ruled out before it is parsed. */
+    char plain[sizeof order];
+    const char *escape = strchr(order, '\\');
+    snprintf(plain, sizeof plain, "%.*s张%s", (int)(escape - order), order, escape + strlen("\\u5f20"));
+    ck_assert_str_eq(field_in(fields[_i][0], str_of(plain)), fields[_i][1]);
 }
 END_TEST
 
