@@ -132,7 +132,7 @@ START_TEST(a_field)
 {
     ck_assert_str_eq(field_in(fields[_i][0], str_of(order)), fields[_i][1]);
     /* A body without a backslash may be ruled out before it is parsed. */
-    char plain[sizeof order];
+    char plain[2 * sizeof order + 4];
     const char *escape = strchr(order, '\\');
     snprintf(plain, sizeof plain, "%.*s张%s", (int)(escape - order), order, escape + strlen("\\u5f20"));
     ck_assert_str_eq(field_in(fields[_i][0], str_of(plain)), fields[_i][1]);
