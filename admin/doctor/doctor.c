@@ -448,6 +448,7 @@ static bool archives_differ(const struct group_facts *g)
 static void check_development(const struct exam *e, const struct group_facts *g,
                               const struct doctor_place *at)
 {
+    e->report->is_development = true;
     check_replica(e, g, 0);
     add_if(e, is_exposed(g, EXPOSURE_ACCESS), CHECK_OPEN_ACCESS, DOCTOR_CRITICAL, at);
 }

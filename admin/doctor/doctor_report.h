@@ -37,6 +37,7 @@ struct doctor_finding {
 /* Zeroed memory is empty. free(findings). */
 struct doctor_report {
     uint32_t nameservers, groups, replicas; /* that were asked */
+    bool is_development; /* A broker runs with --dev, and was spared the checks for production. */
     uint32_t count, cap;
     struct doctor_finding *findings; /* the most severe first */
 };

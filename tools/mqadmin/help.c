@@ -66,9 +66,8 @@ static void print_summary(const struct admin_verb *v, FILE *to)
 
 void help_daily(const struct admin_subject *const *subjects)
 {
-    const char *daily =
-        "topicsList topicCreate produce tail messageFind groupList groupLag groupReset dlqResend "
-        "userAllow profileUse doctor";
+    const char *daily = "topicsList topicCreate produce tail messageFind groupLag groupReset dlqResend "
+                        "userAllow profileUse clusterList doctor";
     printf("usage: mqadmin <subcommand> [NAME] [options]\n\n");
     for (struct str item; admin_next_item(&daily, " ", &item);) {
         char name[LOOKUP_NAME_SIZE];

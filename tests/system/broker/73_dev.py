@@ -177,7 +177,7 @@ def daily_work_has_no_dead_end(root):
     assert admin("tail Later --exit") == "1\n2\n"
     until(lambda: {row["topic"]: row["retention"] for row in json.loads(admin("topic list --long --json"))} == {
         "Later": "2 d", "Table": "forever", "Week": "7 d"}, "each topic has its retention")
-    assert [(each["check"], each["severity"]) for each in json.loads(admin("doctor --json"))["findings"]] == []
+    assert json.loads(admin("doctor --json"))["findings"] == [] and "development broker" in admin("doctor")
 
 
 def dead_letters_of_a_grpc_group_go_where_it_reads(root):

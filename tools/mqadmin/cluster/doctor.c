@@ -53,6 +53,9 @@ static void print_report(struct admin *a, const struct doctor_report *r)
     }
     for (uint32_t i = 0; i < r->count; i++)
         print_finding(a, &r->findings[i]);
+    if (r->is_development)
+        report_note(a,
+                    "This is a development broker, so replicas, backups and addresses were not checked.\n");
     report_note(a, "Nameservers: %u, groups: %u, replicas: %u. Critical: %u, warnings: %u, notes: %u.\n",
                 r->nameservers, r->groups, r->replicas, doctor_report_count(r, DOCTOR_CRITICAL),
                 doctor_report_count(r, DOCTOR_WARNING), doctor_report_count(r, DOCTOR_NOTE));

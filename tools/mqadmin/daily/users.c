@@ -133,7 +133,7 @@ static void report_rules(struct admin *a, const struct plan *p, const char *addr
     for (uint32_t i = 0; i < p->count; i++, named = named->next) {
         const struct step *s = &p->steps[i];
         struct str resource =
-            json_get(named, "resource") ? json_get_str(named, "resource") : STR("all resources");
+            json_get(named, "resource") ? json_get_str(named, "resource") : STR("any resource");
         struct rule rule;
         struct bld what = bld_of(VALUE_MAX_BYTES);
         if (accounts_rule_of(s->after, &rule)) {
