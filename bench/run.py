@@ -37,6 +37,7 @@ import prices
 import scrapes
 import pushes
 import quotas
+import reading
 import sdk_failover
 import simple_consumers
 import many_groups
@@ -347,7 +348,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "tls": secured.tls, "storm": secured.storm, "limited": limited.section, "quotas": quotas.section,
             "signatures": signatures.signatures, "backup": backups.backup, "switch": switches.section,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before,
-            "simple-consumer": simple_consumers.section,
+            "simple-consumer": simple_consumers.section, "fanout": reading.fanout, "cold": reading.cold,
             "instructions": instructions.section, "timeline": timeline.section}
 
 
