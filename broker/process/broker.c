@@ -85,6 +85,7 @@ static int open_store(struct broker *b, struct err *err)
         .seed = rng_entropy(), /* its own: what is drawn from the broker's seed can be seen by clients */
         .segment_bytes = (uint64_t)b->settings->segment_bytes,
         .cache_bytes = (uint64_t)b->settings->cache_bytes,
+        .cache_max_bytes = (uint64_t)b->settings->cache_max_bytes,
         .flush = b->flush,
         .meta = b->meta,
         .read = b->read,

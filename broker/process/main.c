@@ -2,6 +2,8 @@
  * main.c - mqbroker: options, settings, run.
  */
 #include <signal.h>
+#include <sys/param.h>
+#include <unistd.h>
 
 #include "broker/pipeline/config/container.h"
 #include "broker/process/broker.h"
@@ -14,6 +16,7 @@
 #include "common/base/rng.h"
 #include "common/daemon.h"
 #include "common/http/startup_probes.h"
+#include "common/runtime/cgroup.h"
 #include "common/runtime/loop.h"
 #include "common/systemd.h"
 
@@ -139,6 +142,8 @@ static int run_dev(struct conf *conf)
 static int complete_settings(struct conf *conf, struct err *err)
 {
     int rc = dev_options.is_on ? dev_options_apply(&dev_options, conf, err) : 0;
+    int64_t machine_bytes = (int64_t)sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE);
+    container_size_log_cache(conf, MIN(machine_bytes, cgroup_limits().memory_bytes));
     return rc != 0 ? rc : container_resolve_self_id(conf, err);
 }
 

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/mem.h"
 #include "dledger/store/internal.h"
@@ -34,6 +35,12 @@ int store_submit(struct dl_store *s, struct worker *w, struct job *job)
     int rc = worker_submit(w, job);
     s->refs -= rc != 0;
     return rc;
+}
+
+void store_evict(struct dl_store *s)
+{
+    cache_evict(&s->log.cache, MAX(s->opts.cache_bytes, s->log.cache.reader_bytes),
+                MIN(s->log.applied, s->log.persisted));
 }
 
 void store_unref(struct dl_store *s)

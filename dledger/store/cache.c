@@ -12,6 +12,7 @@
 #define CACHE_ENTRY_CHARGE ((uint32_t)sizeof(struct dl_entry) + (uint32_t)sizeof(struct buf))
 #define PREFETCH_AHEAD     4u   /* entries */
 #define PREFETCH_BYTES     256u /* at each end of a record: apply does not read the body between */
+#define DECAY_BYTES        (UINT64_C(4) << 20)
 #define CPU_LINE_BYTES     64u
 
 static struct dl_entry *slot_of(const struct cache *c, dl_index_t index)
@@ -19,9 +20,8 @@ static struct dl_entry *slot_of(const struct cache *c, dl_index_t index)
     return &c->ring[index & (c->cap - 1)];
 }
 
-static void cache_grow(struct cache *c)
+static void resize_ring(struct cache *c, uint32_t cap)
 {
-    uint32_t cap = c->cap ? c->cap * 2 : CACHE_START;
     struct dl_entry *ring = mem_new(cap, sizeof *ring);
     for (uint32_t i = 0; i < c->count; i++)
         ring[(c->first + i) & (cap - 1)] = *slot_of(c, c->first + i);
@@ -48,7 +48,7 @@ void cache_push(struct cache *c, const struct dl_entry *e)
         c->first = e->index;
     ENSURE(e->index == c->first + c->count);
     if (c->count == c->cap)
-        cache_grow(c);
+        resize_ring(c, c->cap ? c->cap * 2 : CACHE_START);
     *slot_of(c, e->index) = *e;
     c->count++;
     c->bytes += charge(e);
@@ -117,4 +117,17 @@ void cache_evict(struct cache *c, uint64_t max_bytes, dl_index_t until)
         c->first++;
         c->count--;
     }
+}
+
+void cache_note_reader(struct cache *c, uint64_t lag_bytes, uint64_t max_bytes)
+{
+    if (lag_bytes < max_bytes)
+        c->reader_bytes = MAX(c->reader_bytes, MIN(2 * lag_bytes, max_bytes));
+}
+
+void cache_decay(struct cache *c)
+{
+    c->reader_bytes -= MIN(c->reader_bytes, DECAY_BYTES);
+    if (c->cap > CACHE_START && c->count < c->cap / 8)
+        resize_ring(c, c->cap / 2);
 }

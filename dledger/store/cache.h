@@ -15,6 +15,7 @@ struct cache {
     dl_index_t first;
     dl_index_t last_found; /* where cache_find looks first; any value is safe */
     uint64_t bytes;        /* charged: records and a bit for each */
+    uint64_t reader_bytes; /* So much is kept for readers that are behind. */
 };
 
 void cache_release(struct cache *c);
@@ -31,5 +32,10 @@ const struct dl_entry *cache_find(struct cache *c, dl_pos_t pos);
 void cache_cut(struct cache *c, dl_index_t from);
 /* Drop entries from the front while more than max_bytes are charged and the entry is at most `until`. */
 void cache_evict(struct cache *c, uint64_t max_bytes, dl_index_t until);
+/* A reader is `lag_bytes` behind the log's end. Raises reader_bytes to twice that, up to `max_bytes`, unless the reader
+ * is further behind than that. */
+void cache_note_reader(struct cache *c, uint64_t lag_bytes, uint64_t max_bytes);
+/* Lowers reader_bytes by a step that is quick to free, and shrinks a ring that is mostly empty. Call it each second. */
+void cache_decay(struct cache *c);
 
 #endif

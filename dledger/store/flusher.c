@@ -461,8 +461,7 @@ static void flush_done(struct job *job)
         report(s, &was);
     if (!s->closed) {
         hard_hint(s); /* looks at the entry while it is in memory */
-        cache_evict(&s->log.cache, s->opts.cache_bytes,
-                    s->log.applied < s->log.persisted ? s->log.applied : s->log.persisted);
+        store_evict(s);
         index_start(s);
         spare_start(s);
         spare_retire_next(s);

@@ -194,11 +194,12 @@ struct look {
 };
 
 /* readahead.c: the demand for one chunk of the log. */
-#define LOG_CHUNKS 128u /* So many are remembered. */
+#define LOG_CHUNKS 512u /* So many are remembered. */
 struct log_chunk {
     uint64_t number;
-    uint32_t read_bytes;
-    bool is_requested;
+    uint64_t read_blocks; /* one bit for each */
+    uint32_t used_at;     /* reads.seconds */
+    bool is_expected, is_requested;
 };
 
 /* load.c: reads that may wait for the disk. */
@@ -213,6 +214,7 @@ struct reads {
     } replay;
     struct log_chunk chunks[LOG_CHUNKS];
     uint32_t readahead_jobs;
+    uint32_t seconds; /* It counts the calls of dl_store_look. */
 };
 
 struct shared {
@@ -276,6 +278,8 @@ void store_leave(struct dl_store *s);
 /* Submit a job and count it; 0 or ERR_BUSY (not counted). Its done ends with store_unref. */
 int store_submit(struct dl_store *s, struct worker *w, struct job *job) MUSTCHECK;
 void store_unref(struct dl_store *s);
+/* Drops the oldest entries that are applied and on disk from the cache, until it has its size. */
+void store_evict(struct dl_store *s);
 void store_tell_remade(struct dl_store *s, enum dl_part part, dl_pos_t segment); /* loop */
 /* What a worker saw of the disk's space. */
 void store_note_space(struct dl_store *s, const struct disk_space *space);

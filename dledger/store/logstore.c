@@ -270,7 +270,7 @@ void dl_store_note(struct dl_store *s, dl_index_t commit, dl_index_t applied)
     s->log.commit = commit;
     s->log.applied = applied;
     hard_hint(s); /* looks at the entry while it is in memory */
-    cache_evict(&s->log.cache, s->opts.cache_bytes, applied < s->log.persisted ? applied : s->log.persisted);
+    store_evict(s);
 }
 
 void dl_store_start(const struct dl_store *s, struct dl_core_start *start)

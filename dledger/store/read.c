@@ -13,9 +13,10 @@
 #include "common/base/mem.h"
 #include "dledger/store/load.h"
 
-#define NEAR_BYTES    65536u /* A read that includes gaps is at most so long. */
-#define NEAR_GAP_MAX  8192u  /* Copying so much takes as long as a system call. */
-#define LOOP_SPAN_MAX 49152u /* The worker reads longer spans, so that producers do not wait. */
+#define NEAR_BYTES     65536u /* A read that includes gaps is at most so long. */
+#define NEAR_GAP_MAX   8192u  /* Copying so much takes as long as a system call. */
+#define LOOP_SPAN_MAX  49152u /* The worker reads longer spans, so that producers do not wait. */
+#define LOOP_READS_MAX 32u    /* It also takes all ranges of a pull that needs more system calls. */
 
 static bool inside(const struct dl_store *s, dl_pos_t pos, uint32_t len)
 {
@@ -97,25 +98,38 @@ static void scatter(const struct span *span, const uint8_t *bytes)
         memcpy(r->dst, bytes + (r->pos - span->ranges->pos), r->len);
 }
 
+static bool is_for_worker(const struct dl_range *ranges, uint32_t count, dl_pos_t cached_from)
+{
+    uint32_t reads = 0;
+    for (uint32_t i = 0; i < count && ranges[i].pos < cached_from;) {
+        struct span span = find_span(ranges + i, count - i, cached_from);
+        if (span.len > LOOP_SPAN_MAX || ++reads > LOOP_READS_MAX)
+            return true;
+        i += span.count;
+    }
+    return false;
+}
+
+/* It stops at the first miss. A read that does not wait still starts the disk, which costs ten times as much as a hit. */
 uint32_t dl_store_read_ranges(struct dl_store *s, struct dl_range *ranges, uint32_t count, bool *from_file)
 {
     uint8_t near[NEAR_BYTES];
     dl_pos_t cached_from = read_cached_from(s); /* From memory, each range is copied by itself. */
-    uint32_t missing = 0;
-    bool is_backlog = false;
-    for (uint32_t i = 0; i < count;) {
+    if (count > 0 && inside(s, ranges->pos, 0))
+        cache_note_reader(&s->log.cache, store_end(s) - ranges->pos, s->opts.cache_max_bytes);
+    if (is_for_worker(ranges, count, cached_from))
+        return count;
+    uint32_t i = 0;
+    while (i < count) {
         struct span span = find_span(ranges + i, count - i, cached_from);
-        uint8_t *dst = span.has_gaps ? near : ranges[i].dst;
-        is_backlog |= ranges[i].pos < cached_from && span.len > LOOP_SPAN_MAX;
-        if (is_backlog || dl_store_read(s, ranges[i].pos, span.len, dst, from_file) != 0) {
-            memmove(ranges + missing, ranges + i, span.count * sizeof *ranges);
-            missing += span.count;
-        } else if (span.has_gaps) {
+        if (dl_store_read(s, ranges[i].pos, span.len, span.has_gaps ? near : ranges[i].dst, from_file) != 0)
+            break;
+        if (span.has_gaps)
             scatter(&span, near);
-        }
         i += span.count;
     }
-    return missing;
+    memmove(ranges, ranges + i, (count - i) * sizeof *ranges);
+    return count - i;
 }
 
 /* ---- on the read worker ---- */
@@ -147,6 +161,29 @@ static void note_failure(struct range_load *r, const struct segment *seg, dl_pos
               result < 0 ? strerror((int)-result) : "file too short");
     r->has_failed = true;
     r->failed_at = pos;
+}
+
+/* Reads what is in the page cache, and leaves the other ranges in the piece. Each miss starts a read in the kernel, so
+ * the disk works on all of them at once. */
+static void read_without_waiting(struct disk *disk, struct read_piece *p, int fd)
+{
+    uint8_t near[NEAR_BYTES];
+    uint32_t missing = 0;
+    for (uint32_t i = 0; i < p->count;) {
+        struct span span = find_span(p->ranges + i, p->count - i, UINT64_MAX);
+        if (span.count == p->count) /* One read has nothing to overlap with. */
+            return;
+        if (disk->ops->pread_nowait(disk, fd, span.has_gaps ? near : span.ranges->dst, span.len,
+                                    segment_offset(p->seg->head.first_pos, span.ranges->pos)) !=
+            (int64_t)span.len) {
+            memmove(p->ranges + missing, span.ranges, span.count * sizeof *p->ranges);
+            missing += span.count;
+        } else if (span.has_gaps) {
+            scatter(&span, near);
+        }
+        i += span.count;
+    }
+    p->count = missing;
 }
 
 /* After a failure the ranges are read one by one, because the bad sector may lie in a gap. */
@@ -185,6 +222,7 @@ static void range_read(struct load *load)
             load->rc = ERR_IO;
             return;
         }
+        read_without_waiting(s->disk, p, fd);
         load->rc = read_piece(r, p, fd);
         files_unpin(&s->files, &p->seg->file);
     }

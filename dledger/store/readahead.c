@@ -2,9 +2,12 @@
  * readahead.c - brings the log into the page cache ahead of consumers that read a backlog.
  *
  * Queues are interleaved in the log, so their pulls jump back and forth, and the kernel does not see one sequential
- * reader. Here all reads are summed up for each chunk of the log. When two chunks in a row are in demand, the next ones
- * are read ahead. A sparse queue never causes that much demand. This is only a hint: whatever fails or is forgotten
- * here, a reader still gets its bytes, or the error, from its own read.
+ * reader. Here the blocks that were read are noted for each chunk of the log. When two chunks in a row are in demand,
+ * the next ones are read ahead. So is any chunk that a reader reaches a little further on: where many topics share the
+ * log, one pull spans dozens of chunks, and the first queue gets there long before the others have caused any demand.
+ *
+ * A sparse topic never causes that much demand, and only its messages are read. This is only a hint: whatever fails or
+ * is forgotten here, a reader still gets its bytes, or the error, from its own read.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -12,10 +15,14 @@
 #include "common/base/mem.h"
 #include "dledger/store/load.h"
 
-#define CHUNK_BYTES  (UINT64_C(1) << 20) /* A write may wait behind a read of this size. */
-#define DEMAND_BYTES (CHUNK_BYTES / 2)   /* A chunk is in demand when so much was read from it. */
-#define CHUNKS_AHEAD 2u
-#define JOBS_MAX     4u /* At most so many chunks are queued before the read of a pull. */
+#define CHUNK_BYTES (UINT64_C(1) << 20) /* A write may wait behind a read of this size. */
+#define BLOCK_BYTES (CHUNK_BYTES / 64)  /* There is one bit for each in log_chunk.read_blocks. */
+/* A chunk is in demand when so many of its blocks were read from. To fetch them one by one costs more than the chunk. */
+#define DEMAND_BLOCKS 22
+#define CHUNKS_AHEAD  2u
+#define CHUNKS_NEAR   96u /* A reader is expected within so many chunks behind those in demand. */
+#define JOBS_MAX      96u /* At most so many chunks are queued before the read of a pull. */
+#define REMEMBER_S    2u  /* Then an unused chunk is forgotten, because it may have left the page cache. */
 
 struct readahead {
     struct load load;
@@ -48,10 +55,14 @@ static void release(struct load *load)
     free(load);
 }
 
-static void request(struct dl_store *s, uint64_t number)
+static void request(struct dl_store *s, struct log_chunk *chunk)
 {
+    if (chunk->is_requested || s->reads.readahead_jobs >= JOBS_MAX)
+        return;
+    chunk->is_requested = true;
+    uint64_t number = chunk->number;
     dl_pos_t end = MIN((number + 1) * CHUNK_BYTES, read_cached_from(s));
-    for (dl_pos_t pos = number * CHUNK_BYTES; pos < end && s->reads.readahead_jobs < JOBS_MAX;) {
+    for (dl_pos_t pos = number * CHUNK_BYTES; pos < end;) {
         struct segment *seg = store_segment_at(s, pos);
         struct readahead *r = mem_new(1, sizeof *r);
         *r = (struct readahead){.load = {.read = run, .finish = ignore_result, .release = release},
@@ -70,33 +81,38 @@ static void request(struct dl_store *s, uint64_t number)
 static struct log_chunk *find_chunk(struct dl_store *s, uint64_t number)
 {
     struct log_chunk *chunk = &s->reads.chunks[number % LOG_CHUNKS];
-    if (chunk->number != number)
+    if (chunk->number != number || s->reads.seconds - chunk->used_at > REMEMBER_S)
         *chunk = (struct log_chunk){.number = number};
+    chunk->used_at = s->reads.seconds;
     return chunk;
 }
 
-static void add_demand(struct dl_store *s, uint64_t number, uint32_t bytes)
+static bool is_in_demand(const struct log_chunk *chunk)
 {
+    return __builtin_popcountll(chunk->read_blocks) >= DEMAND_BLOCKS;
+}
+
+static void note_block(struct dl_store *s, uint64_t block)
+{
+    uint64_t number = block / 64;
     struct log_chunk *chunk = find_chunk(s, number);
-    if (chunk->read_bytes >= DEMAND_BYTES)
+    if (chunk->is_expected)
+        request(s, chunk);
+    if (is_in_demand(chunk))
         return;
-    chunk->read_bytes += bytes;
-    if (chunk->read_bytes < DEMAND_BYTES || find_chunk(s, number - 1)->read_bytes < DEMAND_BYTES)
+    chunk->read_blocks |= UINT64_C(1) << block % 64;
+    if (!is_in_demand(chunk) || !is_in_demand(find_chunk(s, number - 1)))
         return;
-    for (uint64_t next = number + 1; next <= number + CHUNKS_AHEAD; next++) {
-        chunk = find_chunk(s, next);
-        if (!chunk->is_requested)
-            request(s, next);
-        chunk->is_requested = true;
+    for (uint64_t ahead = 1; ahead <= CHUNKS_NEAR; ahead++) {
+        chunk = find_chunk(s, number + ahead);
+        chunk->is_expected = true;
+        if (ahead <= CHUNKS_AHEAD)
+            request(s, chunk);
     }
 }
 
 void readahead_on_read(struct dl_store *s, dl_pos_t pos, uint32_t len)
 {
-    while (len > 0) {
-        uint32_t part = (uint32_t)MIN(len, CHUNK_BYTES - pos % CHUNK_BYTES);
-        add_demand(s, pos / CHUNK_BYTES, part);
-        pos += part;
-        len -= part;
-    }
+    for (uint64_t block = pos / BLOCK_BYTES; block * BLOCK_BYTES < pos + len; block++)
+        note_block(s, block);
 }

@@ -4,6 +4,7 @@
  */
 #include <string.h>
 
+#include "common/base/libc.h"
 #include "common/base/log.h"
 #include "dledger/store/internal.h"
 
@@ -83,9 +84,23 @@ static void look_done(struct job *job)
     store_unref(s);
 }
 
+/* What the cache has kept for readers is far more than the allocator will need again, so it goes back to the kernel. */
+static void shrink_cache(struct dl_store *s)
+{
+    uint64_t had_bytes = s->log.cache.bytes;
+    cache_decay(&s->log.cache);
+    store_evict(s);
+    if (s->log.cache.bytes < had_bytes)
+        (void)malloc_trim(0);
+}
+
 void dl_store_look(struct dl_store *s)
 {
-    if (s->look.busy || s->closed)
+    if (s->closed)
+        return;
+    s->reads.seconds++;
+    shrink_cache(s);
+    if (s->look.busy)
         return;
     const struct segment *oldest = s->log.seg_count > 0 ? s->log.segs[0] : NULL;
     s->look.sealed_path[0] = '\0';

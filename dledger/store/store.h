@@ -85,9 +85,10 @@ struct dl_store_opts {
     dl_peer_t self;    /* a directory of another replica is refused (ERR_FOREIGN) */
     /* The first list, with self; a directory that still goes by another is refused. */
     struct dl_members members;
-    uint64_t seed;          /* for numbers in segment heads that no client may guess: entropy of its own */
-    uint64_t segment_bytes; /* size of a segment's file, 64 KiB..1 GiB; usually 64 MiB */
-    uint64_t cache_bytes;   /* newest records kept in memory; more, until they are applied and on disk */
+    uint64_t seed;            /* for numbers in segment heads that no client may guess: entropy of its own */
+    uint64_t segment_bytes;   /* size of a segment's file, 64 KiB..1 GiB; usually 64 MiB */
+    uint64_t cache_bytes;     /* newest records kept in memory; more, until they are applied and on disk */
+    uint64_t cache_max_bytes; /* The cache grows up to this while pulls are behind. 0: it does not. */
     struct worker *flush, *meta, *read;
     /* Out: the damaged record for which dl_store_open refuses the log (scrub.h). May be NULL. */
     struct dl_scrub *bad_record;
@@ -209,8 +210,9 @@ struct dl_range {
 };
 int dl_store_read_async(struct dl_store *s, const struct dl_range *ranges, uint32_t count,
                         void (*done)(void *arg, int err), void *arg) MUSTCHECK;
-/* Does dl_store_read for each range, with one system call for those that follow each other closely in a file. It leaves
- * out long reads from files. Moves the unread ranges to the front, for dl_store_read_async, and returns their count. */
+/* Does dl_store_read for each range, with one system call for those that follow each other closely in a file. It stops
+ * where that fails, and reads nothing if the reads from files would be long or many. Moves the unread ranges to the
+ * front, for dl_store_read_async, and returns their count. */
 uint32_t dl_store_read_ranges(struct dl_store *s, struct dl_range *ranges, uint32_t count,
                               bool *from_file) MUSTCHECK;
 /* What was read at this position has failed the reader's own check: passed on to on_suspect. */
@@ -244,7 +246,8 @@ struct dl_space {
     } look;
 };
 void dl_store_space(struct dl_store *s, struct dl_space *space); /* from memory */
-/* Have the read worker look at the disk, and let go on what waits for room. To be called every second or so. */
+/* Have the read worker look at the disk, let go on what waits for room, and shrink a cache that readers no longer need.
+ * To be called every second or so. */
 void dl_store_look(struct dl_store *s);
 
 /* Retention: forget whole segments whose entries are all before `index`. Their files are used again or removed. */

@@ -8,14 +8,17 @@
 
 #include <limits.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "broker/pipeline/config/settings.h"
 
 #define PROGRAM_MIB 32 /* It covers the code, the log's write buffers, indexes and Bloom filters. */
 #define DEDUPLICATION_ROW_BYTES \
-    32                /* A row has 15 to 20. The rest is for its Bloom filters and checkpoints. */
-#define BACKUP_MIB 64 /* It covers the chunks of the log on their way to an archive. */
+    32                       /* A row has 15 to 20. The rest is for its Bloom filters and checkpoints. */
+#define BACKUP_MIB        64 /* It covers the chunks of the log on their way to an archive. */
+#define LOG_CACHE_PERCENT 5
+#define LOG_CACHE_MAX_MIB 256 /* The loop copies the ring of entries when the cache grows. */
 
 int container_resolve_self_id(struct conf *conf, struct err *err)
 {
@@ -49,7 +52,7 @@ struct memory_plan container_memory_plan(const struct conf *conf)
         .reserved_mib =
             PROGRAM_MIB + (s->repeats_window * DEDUPLICATION_ROW_BYTES >> 20) + (archives ? BACKUP_MIB : 0),
         .reserved_by = "deduplicationWindow",
-        .budgets = {{"logCacheBytes", 5, 2},
+        .budgets = {{"logCacheBytes", LOG_CACHE_PERCENT, 2},
                     {"proposalsMaxBytes", 10, 8},
                     {"parkMaxBytes", 10, 16},
                     {"readsMaxBytes", 10, 16},
@@ -57,4 +60,12 @@ struct memory_plan container_memory_plan(const struct conf *conf)
                     {archives ? "archiveCacheBytes" : NULL, 5, 4},
                     {"archiveObjectBytes", 2, 2}},
     };
+}
+
+void container_size_log_cache(struct conf *conf, int64_t memory_bytes)
+{
+    struct settings *s = conf->settings;
+    int64_t free_mib = MAX((memory_bytes >> 20) - container_memory_plan(conf).reserved_mib, 0);
+    if (conf_given(conf, "logCacheBytes").len == 0)
+        s->cache_max_bytes = MIN(free_mib * LOG_CACHE_PERCENT / 100, LOG_CACHE_MAX_MIB) << 20;
 }

@@ -11,5 +11,7 @@
 int container_resolve_self_id(struct conf *conf, struct err *err) MUSTCHECK;
 /* Returns how the broker divides a memory limit. */
 struct memory_plan container_memory_plan(const struct conf *conf);
+/* Unless logCacheBytes is set, lets the log's cache grow to its share of `memory_bytes`, by setting cache_max_bytes. */
+void container_size_log_cache(struct conf *conf, int64_t memory_bytes);
 
 #endif

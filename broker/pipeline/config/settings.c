@@ -208,7 +208,7 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("archiveAbandon", archive.abandons, "false",
                   "without archiveUrl: give up all archived messages"),
     CONF_SIZE_ROW("logCacheBytes", cache_bytes, "8m", 1 * MIB, 4096 * MIB,
-                  "newest part of the log kept in memory"),
+                  "newest part of the log kept in memory; unless set, it grows while consumers lag"),
     CONF_SIZE_ROW("proposalsMaxBytes", waiting_max_bytes, "64m", 1 * MIB, 4096 * MIB,
                   "limit on uncommitted or forwarded messages; beyond it sends wait (parkSendMs)"),
 

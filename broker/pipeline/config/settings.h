@@ -76,6 +76,7 @@ struct settings {
     bool await_migration;
     int64_t heartbeat_ms, election_min_ms, election_max_ms;
     int64_t segment_bytes, cache_bytes, waiting_max_bytes;
+    int64_t cache_max_bytes; /* It is no setting; see container_size_log_cache. */
     int64_t disk_warning_percent, disk_warning_free_bytes;
     int64_t reserved_hours, log_max_bytes, disk_clean_percent, disk_force_percent, clean_interval_ms;
     char *delete_when;

@@ -204,6 +204,7 @@ static int open_store(struct replica *r, struct err *err)
         .seed = rng_next(&r->w->rng),
         .segment_bytes = r->w->tune.segment_bytes,
         .cache_bytes = r->w->tune.cache_bytes,
+        .cache_max_bytes = 2 * r->w->tune.cache_bytes,
         .is_lazy = r->w->tune.async_flush ? command_is_lazy : NULL,
         .boot_id = r->async_flush.boot_id,
         .on_persisted = on_persisted,

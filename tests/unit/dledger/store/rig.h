@@ -21,7 +21,8 @@
 
 static struct storekit k;
 static struct disk *disk;
-static dl_index_t per_segment; /* entries */
+static dl_index_t per_segment;   /* entries */
+static uint64_t cache_max_bytes; /* for the next open */
 static const struct dl_hard voted = {.term = 9, .vote = 1, .joined = true};
 
 static struct {
@@ -336,6 +337,7 @@ static inline const struct dl_store_opts *options(void)
                                   .seed = ++k.seed,
                                   .segment_bytes = k.segment_bytes,
                                   .cache_bytes = k.cache_bytes,
+                                  .cache_max_bytes = cache_max_bytes,
                                   .flush = k.flush,
                                   .meta = k.meta,
                                   .read = k.read,

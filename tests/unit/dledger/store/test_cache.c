@@ -44,9 +44,24 @@ START_TEST(each_position_is_found_after_each_other_and_after_a_cut_at_either_end
 }
 END_TEST
 
+START_TEST(a_ring_that_is_mostly_empty_shrinks_and_keeps_its_entries)
+{
+    struct cache c = {0};
+    for (dl_index_t index = 1; index <= 1000; index++)
+        push(&c, index);
+    cache_evict(&c, 0, 980);
+    for (int second = 0; second < 10; second++)
+        cache_decay(&c);
+    ck_assert_uint_eq(c.cap, 128);
+    ck_assert(finds_exactly(&c, 981, 1000));
+    cache_release(&c);
+}
+END_TEST
+
 int main(void)
 {
     TCase *t = tcase_create("cache");
     tcase_add_test(t, each_position_is_found_after_each_other_and_after_a_cut_at_either_end);
+    tcase_add_test(t, a_ring_that_is_mostly_empty_shrinks_and_keeps_its_entries);
     return suite_run("cache", t);
 }

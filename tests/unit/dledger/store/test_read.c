@@ -7,9 +7,10 @@
 
 static struct dl_range ranges[RANGES_MAX];
 static uint8_t bytes[RANGES_MAX * RECORD];
-static bool from_file;
+static bool from_file, is_evicted;
 static struct {
     unsigned reads, hints;
+    unsigned misses; /* So many reads that do not wait have failed before the first read. */
     dl_pos_t ahead_begin, ahead_end;
 } seen;
 
@@ -21,8 +22,10 @@ static int64_t count_pread(struct disk *d, int fd, void *data, size_t len, uint6
 
 static int64_t count_pread_nowait(struct disk *d, int fd, void *data, size_t len, uint64_t offset)
 {
-    seen.reads++;
-    return plain->pread_nowait(d, fd, data, len, offset);
+    int64_t n = is_evicted ? -EAGAIN : plain->pread_nowait(d, fd, data, len, offset);
+    seen.reads += n >= 0;
+    seen.misses += n < 0 && seen.reads == 0;
+    return n;
 }
 
 /* Each request must continue the one before it. */
@@ -44,6 +47,7 @@ static void begin(uint64_t segment_bytes, dl_index_t last)
 {
     static struct disk_ops ops;
     rig_begin(segment_bytes);
+    is_evicted = false;
     ops = *disk->ops;
     ops.pread = count_pread;
     ops.pread_nowait = count_pread_nowait;
@@ -68,7 +72,7 @@ static dl_index_t entry_of(struct bodies b, uint32_t i)
 static void prepare(struct bodies b)
 {
     memset(bytes, 0, sizeof bytes);
-    seen.reads = 0;
+    seen.reads = seen.misses = 0;
     from_file = false;
     for (uint32_t i = 0; i < b.count; i++)
         ranges[i] =
@@ -98,9 +102,10 @@ static const struct {
     struct bodies bodies;
     unsigned reads;
     bool is_long;
-} layouts[] = {{{1, 1, 48}, 1, false}, {{1, 1, 49}, 1, true}, {{1, 1, 64}, 1, true},
-               {{1, 1, 65}, 2, true},  {{1, 8, 6}, 1, false}, {{1, 9, 16}, 16, false},
-               {{9, -1, 5}, 5, false}, {{9, 0, 3}, 3, false}, {{230, 2, 20}, 2, false} /* in two segments */};
+} layouts[] = {{{1, 1, 48}, 1, false},  {{1, 1, 49}, 1, true}, {{1, 1, 64}, 1, true},
+               {{1, 1, 65}, 2, true},   {{1, 8, 6}, 1, false}, {{1, 9, 16}, 16, false},
+               {{9, -1, 5}, 5, false},  {{9, 0, 3}, 3, false}, {{230, 2, 20}, 2, false} /* in two segments */,
+               {{1, 9, 32}, 32, false}, {{1, 9, 33}, 33, true}};
 
 START_TEST(near_ranges_share_a_read_and_the_loop_does_no_long_one)
 {
@@ -131,7 +136,7 @@ START_TEST(a_batch_is_read_in_place_if_its_destinations_are_adjacent)
 }
 END_TEST
 
-START_TEST(only_cold_ranges_are_left_for_the_worker)
+START_TEST(the_loop_stops_at_the_first_cold_range)
 {
     begin(MIB / 4, 300);
     pull((struct bodies){1, 1, 1}); /* The first segment is in the page cache now. */
@@ -139,10 +144,24 @@ START_TEST(only_cold_ranges_are_left_for_the_worker)
     struct bodies b = {210, 10, 12};
     prepare(b);
     uint32_t cold = dl_store_read_ranges(k.s, ranges, b.count, &from_file);
-    ck_assert_uint_eq(cold, 5); /* Entries 260 to 300 are in the second one. */
+    ck_assert_uint_eq(cold, 7); /* Entries from 260 on are not in the first one. */
     ck_assert(read_on_worker(cold) == 0 && were_read(b));
     pull((struct bodies){301, 2, 10});
     ck_assert(seen.reads == 0 && !from_file);
+}
+END_TEST
+
+START_TEST(the_worker_starts_all_cold_reads_before_it_waits_for_one)
+{
+    begin(MIB / 4, 300);
+    struct bodies b = {1, 20, 10};
+    pull(b); /* It opens the file. */
+    is_evicted = true;
+    prepare(b);
+    ck_assert_uint_eq(dl_store_read_ranges(k.s, ranges, b.count, &from_file), 10);
+    ck_assert_uint_eq(seen.misses, 1);
+    ck_assert(read_on_worker(10) == 0 && were_read(b));
+    ck_assert_uint_eq(seen.misses, 11);
 }
 END_TEST
 
@@ -179,12 +198,79 @@ START_TEST(a_backlog_is_read_ahead_once_and_not_into_the_tail)
 }
 END_TEST
 
-START_TEST(sparse_queues_and_single_bursts_are_not_read_ahead)
+START_TEST(sparse_topics_and_single_bursts_are_not_read_ahead)
 {
     begin(3 * MIB, 6000);
-    for (int mib = 0; mib < 5; mib++)
-        consume_mib(mib, mib % 3 == 0 ? 16 : 1);
+    for (int mib = 0; mib < 5; mib++) {
+        if (mib % 3 == 0)
+            consume_mib(mib, 16);
+        for (int group = 0; group < 40; group++)
+            pull((struct bodies){1 + 1024 * mib, 48, 21});
+    }
     ck_assert_uint_eq(seen.hints, 0);
+}
+END_TEST
+
+/* Reads four of the eight queues of a topic that has every tenth entry, in the first two MiB. */
+static void consume_one_topic_of_ten(void)
+{
+    for (int queue = 0; queue < 4; queue++)
+        pull((struct bodies){1 + 20 * queue, 80, 25});
+}
+
+START_TEST(the_first_queue_of_a_topic_in_demand_has_the_chunks_that_it_reaches_read_whole)
+{
+    begin(3 * MIB, 10000);
+    consume_one_topic_of_ten();
+    ck_assert(seen.ahead_begin == 2 * MIB && seen.ahead_end == 4 * MIB);
+    pull((struct bodies){2001, 80, 70});
+    ck_assert_uint_eq(seen.ahead_end, 8 * MIB);
+}
+END_TEST
+
+static void pass_seconds(int seconds)
+{
+    for (int i = 0; i < seconds; i++) {
+        dl_store_look(k.s);
+        storekit_run(&k);
+    }
+}
+
+START_TEST(a_later_reader_has_the_same_chunks_read_ahead_again)
+{
+    begin(3 * MIB, 5000);
+    consume_one_topic_of_ten();
+    seen.hints = 0;
+    pass_seconds(2);
+    consume_one_topic_of_ten();
+    ck_assert_uint_eq(seen.hints, 0);
+    pass_seconds(3);
+    consume_one_topic_of_ten();
+    ck_assert_uint_gt(seen.hints, 0);
+}
+END_TEST
+
+/* Appends 7 MiB, and returns whether the entry that is `lag` before the end is then read from memory. */
+static bool is_kept(int lag)
+{
+    commit_up_to(view().last + 7 * 1024);
+    pull((struct bodies){(int)view().last - lag, 1, 1});
+    return !from_file && seen.reads == 0;
+}
+
+START_TEST(the_cache_grows_for_a_reader_within_its_limit_and_shrinks_again)
+{
+    cache_max_bytes = 6 * MIB;
+    begin(3 * MIB, 1);
+    cache_max_bytes = 0;
+    ck_assert(!is_kept(6200));
+    ck_assert(!is_kept(2000) && view().cache_bytes == 0);
+    ck_assert(is_kept(3500));
+    ck_assert(is_kept(5000) && view().cache_bytes <= 6 * MIB);
+    pass_seconds(1);
+    ck_assert(view().cache_bytes > MIB && view().cache_bytes <= 2 * MIB);
+    pass_seconds(1);
+    ck_assert_uint_eq(view().cache_bytes, 0);
 }
 END_TEST
 
@@ -238,10 +324,14 @@ int main(void)
     tcase_add_checked_fixture(t, NULL, rig_end);
     tcase_add_loop_test(t, near_ranges_share_a_read_and_the_loop_does_no_long_one, 0, COUNT_OF(layouts));
     tcase_add_loop_test(t, a_batch_is_read_in_place_if_its_destinations_are_adjacent, 0, 2);
-    tcase_add_test(t, only_cold_ranges_are_left_for_the_worker);
+    tcase_add_test(t, the_loop_stops_at_the_first_cold_range);
+    tcase_add_test(t, the_worker_starts_all_cold_reads_before_it_waits_for_one);
     tcase_add_test(t, a_bad_sector_fails_only_the_range_that_lies_in_it);
     tcase_add_test(t, a_backlog_is_read_ahead_once_and_not_into_the_tail);
-    tcase_add_test(t, sparse_queues_and_single_bursts_are_not_read_ahead);
+    tcase_add_test(t, sparse_topics_and_single_bursts_are_not_read_ahead);
+    tcase_add_test(t, the_first_queue_of_a_topic_in_demand_has_the_chunks_that_it_reaches_read_whole);
+    tcase_add_test(t, a_later_reader_has_the_same_chunks_read_ahead_again);
+    tcase_add_test(t, the_cache_grows_for_a_reader_within_its_limit_and_shrinks_again);
     tcase_add_test(t, the_store_closes_before_it_has_read_ahead);
     tcase_add_test(t, a_shared_read_may_end_where_the_cache_begins);
     tcase_add_test(t, one_long_read_is_demand_for_each_chunk_in_it);

@@ -202,7 +202,10 @@ static void read_some(struct rng *rng, unsigned *asked)
     if (rc == 0)
         check_body(b);
     struct dl_range range = {body_at[b->index], body_len(b->index), b->bytes};
-    ck_assert_int_eq(dl_store_read_async(store, &range, 1, on_range, b), 0);
+    uint32_t half = range.len / 2; /* The second half comes first, so that they take two reads. */
+    struct dl_range halves[] = {{range.pos + half, range.len - half, range.dst + half},
+                                {range.pos, half, range.dst}};
+    ck_assert_int_eq(dl_store_read_async(store, halves, 2, on_range, b), 0);
     ++*asked;
 }
 

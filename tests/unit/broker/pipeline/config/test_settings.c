@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "broker/pipeline/config/container.h"
 #include "broker/pipeline/config/settings.h"
 
 struct fault {
@@ -75,6 +76,23 @@ START_TEST(refused)
 }
 END_TEST
 
+static const struct {
+    const char *settings;
+    int64_t memory_mib, cache_mib;
+} log_caches[] = {
+    {"", 24576, 256}, {"", 2048, 97}, {"", 256, 8}, {"", 64, 0}, {"logCacheBytes=8m\n", 24576, 0}};
+
+START_TEST(the_log_cache_may_grow_with_the_memory_unless_it_is_set)
+{
+    memset(&settings, 0, sizeof settings);
+    conf_init(&conf, settings_rows, settings_row_count, &settings);
+    ck_assert_int_eq(conf_read_text(&conf, "test", str_of(log_caches[_i].settings), &err), 0);
+    container_size_log_cache(&conf, log_caches[_i].memory_mib << 20);
+    ck_assert_int_eq(settings.cache_max_bytes, log_caches[_i].cache_mib << 20);
+    conf_release(&conf);
+}
+END_TEST
+
 START_TEST(group_of_three)
 {
     ck_assert_int_eq(
@@ -129,6 +147,8 @@ int main(void)
     SRunner *runner;
     int failed;
     tcase_add_loop_test(t, refused, 0, sizeof faults / sizeof faults[0]);
+    tcase_add_loop_test(t, the_log_cache_may_grow_with_the_memory_unless_it_is_set, 0,
+                        sizeof log_caches / sizeof log_caches[0]);
     tcase_add_test(t, group_of_three);
     tcase_add_test(t, group_of_one);
     tcase_add_test(t, a_group_of_one_is_called_like_its_host);
