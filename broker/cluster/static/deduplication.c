@@ -110,18 +110,20 @@ static void end_call(struct search *search)
     free(search);
 }
 
+static void probe(struct mark *silent);
+
 static void note_answer(void *arg, int err, const struct remoting_cmd *response)
 {
     struct mark *silent = arg;
     bool has_failed =
         err != 0 || response->code == RC_SERVICE_NOT_AVAILABLE || response->code == RC_SYSTEM_BUSY;
     uint32_t pause_ms = has_failed ? SILENT_MS : response->code == RC_NOT_SUPPORTED ? UNSUPPORTED_MS : 0;
-    if (has_failed && !silent->needs_probe)
+    if (has_failed && !silent->probe)
         LOG_WARN("a moved queue's earlier group does not answer, so repeated sends may be stored twice",
                  "name=%s", silent->group);
-    else if (!has_failed && silent->needs_probe)
+    else if (!has_failed && silent->probe)
         LOG_INFO("a moved queue's earlier group answers again", "name=%s", silent->group);
-    silent->needs_probe = has_failed;
+    silent->probe = has_failed ? probe : NULL;
     silent->valid_until_ms = loop_now_ms(silent->statics->f->loop) + pause_ms;
     silent->open_calls--;
 }
@@ -134,8 +136,8 @@ static void ask(struct mark *silent, struct str messages, caller_fn done, void *
     links_call_sealed(silent->statics->links, silent->group, &out, messages, ANSWER_MS, done, arg);
 }
 
-/* The refusal of a question without messages shows that the group can answer one. */
-void deduplication_probe(struct mark *silent)
+/* Asks whether the group is back. The refusal of a question without messages shows that it can answer one. */
+static void probe(struct mark *silent)
 {
     ask(silent, STR(""), note_answer, silent);
 }

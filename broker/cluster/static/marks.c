@@ -42,19 +42,13 @@ void marks_on_tick(struct statics *st)
             ENSURE(st->marks && (mark == st->marks) == !mark->hh.prev);
             HASH_DEL(st->marks, mark);
             free(mark);
-        } else if (mark->open_calls == 0 && mark->needs_probe) {
-            deduplication_probe(mark);
+        } else if (mark->open_calls == 0 && mark->probe) {
+            mark->probe(mark);
         }
     }
 }
 
 void marks_free(struct statics *st)
 {
-    struct mark *mark = st->marks;
-    HASH_CLEAR(hh, st->marks);
-    while (mark) {
-        struct mark *next = mark->hh.next;
-        free(mark);
-        mark = next;
-    }
+    HASH_FREE_ALL(st->marks);
 }

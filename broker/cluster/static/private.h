@@ -93,10 +93,6 @@ int64_t sealed_length(const struct front *f, const struct topic *t, const struct
 
 /* ---- deduplication.c ---- */
 
-struct mark;
-
-/* Asks the group of a MARK_SILENT whether it is back. No send waits for that. */
-void deduplication_probe(struct mark *silent);
 /* Returns true if it has taken over a send, to ask whether an earlier piece has it. If none has, it starts over. */
 bool deduplication_holds_send(struct statics *statics, const struct request *req,
                               const struct send_request *in, const struct logical_queue *q);
@@ -139,8 +135,9 @@ struct mark {
     uint64_t valid_until_ms, retry_ms;
     int64_t length; /* of MARK_LENGTH; it may be STATIC_UNKNOWN */
     uint32_t open_calls;
-    bool has_failed, needs_wake, needs_probe;
-    const char *group; /* It points into the key. */
+    bool has_failed, needs_wake;
+    void (*probe)(struct mark *silent); /* If it is set, each tick calls it unless a call is open. */
+    const char *group;                  /* It points into the key. */
     uint32_t topic_uid;
     struct statics *statics;
     uint64_t used_ms;
