@@ -167,8 +167,7 @@ static void send_settings(struct client *client)
 
 static void send_message(struct client *client)
 {
-    static const char BODY[BODY_BYTES] = "bench";
-    char id[ID_CHARS + 1];
+    static char id[BODY_BYTES]; /* It is also the body, so that digests differ. */
     snprintf(id, sizeof id, "01%016" PRIX64 "%016" PRIX64, load.run_id, load.started++);
     struct wr w;
     struct call *call = new_call(client, SEND_MESSAGE, &w);
@@ -180,7 +179,7 @@ static void send_message(struct client *client)
     wire_number(&w, 6, 1); /* NORMAL */
     put_seconds(&w, 7, load.run_id / 1000);
     wire_end(&w, system);
-    wire_text(&w, 4, (struct str){BODY, sizeof BODY});
+    wire_text(&w, 4, (struct str){id, sizeof id});
     wire_end(&w, message);
     submit(call, &w);
 }

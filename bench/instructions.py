@@ -82,6 +82,11 @@ def grpc_send(count: int) -> None:
     run(program("grpcload"), "send", GRPC_PORT, "T", CONNECTIONS, WINDOW, 600, count)
 
 
+def grpc_receive(count: int) -> None:
+    """Receives batches of 32, and acknowledges each message in a call of its own, as the SDKs do."""
+    run(program("grpcload"), "receive", GRPC_PORT, "T", CONNECTIONS, WINDOW // 32, 600, count)
+
+
 @contextlib.contextmanager
 def started(log: Path, *command: str | Path, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
     with log.open("wb") as output, subprocess.Popen(command, env=os.environ | environment, stdout=output,
@@ -120,7 +125,10 @@ def instructions(name: str, load: Callable[[int], None], stored: int, threads: i
                   f"--callgrind-out-file={folder / 'profile'}", program("mqbroker"), "-c", folder / "broker.conf",
                   LD_PRELOAD=program("small_map.so")) as broker):
         await_service(broker, folder / "broker.log", *key)
-        send(stored, *key)
+        if load is grpc_receive:  # The receives in flight take more than `stored`, and none of them must wait.
+            grpc_send(stored + CONNECTIONS * WINDOW)
+        else:
+            send(stored, *key)
         if admin:
             add_sender(SimpleNamespace(bin=programs(), namesrv=ADDRESS), admin, key_file("sender"))
         run("callgrind_control", "--instr=on", broker.pid)
@@ -143,10 +151,12 @@ def section() -> None:
         ("json", "the same with Java's JSON header", send_as_java, WARM_UP, -1, 7400),
         ("grpc", "gRPC send of 1 KiB", grpc_send, WARM_UP, -1, 28700),
         ("pull", "pull of 128 B", pull, MESSAGES, -1, 3300),
+        ("receive", "gRPC receive of 1 KiB, with its ack", grpc_receive, MESSAGES, -1, 43600),
         ("signed", "signed send of 1 KiB", send_signed, WARM_UP, -1, 32700),
         ("signed-thread", "signed send, with a network thread", send_signed, WARM_UP, 1, 12800),
         ("send-thread", "send of 128 B, with a network thread", send, WARM_UP, 1, 5200),
         ("json-thread", "JSON header, with a network thread", send_as_java, WARM_UP, 1, 4900),
         ("grpc-thread", "gRPC send, with a network thread", grpc_send, WARM_UP, 1, 10900),
+        ("receive-thread", "gRPC receive, with a network thread", grpc_receive, MESSAGES, 1, 18800),
     ):
         report.figure(title, instructions(name, load, stored, threads), "a message", most=budget)

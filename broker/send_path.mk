@@ -1,4 +1,4 @@
-# The files that every send passes. mqbroker gets them optimized across each other, which saves a tenth of a send's
+# The files that every send or ack passes. mqbroker gets them optimized across each other, which saves a tenth of a send's
 # instructions. Doing that for all its files would gain little more, and make each link take over a minute.
 SEND_PATH := $(call sources,broker/pipeline/request broker/messaging/produce broker/state/base) \
   $(addprefix broker/,process/hooks.c process/intake.c process/modules.c pipeline/quota/throttle.c \
@@ -6,10 +6,12 @@ SEND_PATH := $(call sources,broker/pipeline/request broker/messaging/produce bro
     pipeline/admission/admission.c pipeline/creation/create.c pipeline/replica/level.c) \
   $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c tables/age.c tables/append.c \
     tables/repeats.c tables/topics.c tables/traffic.c) \
-  $(addprefix broker/protocols/grpc/,messaging.c methods.c send_message.c send_wire.c submission.c core/arena.c core/bridge.c \
-    core/call.c core/sessions.c core/usage.c core/values.c) \
+  $(addprefix broker/protocols/grpc/,ack_wire.c messaging.c methods.c send_message.c send_wire.c submission.c \
+    core/arena.c core/bridge.c core/call.c core/sessions.c core/usage.c core/values.c core/delivery.c \
+    core/resource.c consume/ack.c consume/consumer.c consume/encoding.c consume/receipt.c consume/stream.c) \
+  broker/messaging/pop/ack.c broker/messaging/pop/steps.c broker/protocols/remoting/handle_ack.c \
   $(addprefix common/base/,bytes.c clock.c crc.c jsonstr.c outq.c) \
-  $(addprefix common/protocol/,internal_names.c known_properties.c message.c refusal.c remoting.c remoting_note.c \
+  $(addprefix common/protocol/,internal_names.c known_properties.c message.c pop.c refusal.c remoting.c remoting_note.c \
     send_header.c send_response.c unsupported.c) \
   $(addprefix common/net/,conn.c conn_io.c conn_net.c stand_in.c) \
   $(addprefix common/rpc/,client_handle.c dispatch.c stored_reply.c turns.c) \

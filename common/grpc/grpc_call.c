@@ -119,13 +119,8 @@ void grpc_call_write_output(struct grpc_call *call, size_t len)
         submit_trailers(call, "200");
 }
 
-static void queue_message(struct grpc_call *call, struct str message)
+static void queue_output(struct grpc_call *call, struct buf *framed)
 {
-    struct buf *framed = buf_new(GRPC_PREFIX_BYTES + message.len);
-    framed->len = framed->cap;
-    framed->data[0] = 0; /* It is not compressed. */
-    put_be32(framed->data + 1, (uint32_t)message.len);
-    copy_to(framed->data + GRPC_PREFIX_BYTES, message);
     outq_ref(&call->output, framed, 0, framed->len);
     grpc_call_update_held_bytes(call);
     submit_headers(call);
@@ -137,10 +132,10 @@ static void queue_message(struct grpc_call *call, struct str message)
                                               call->stream_id, &provider));
 }
 
-void grpc_call_submit_message(struct grpc_call *call, struct str message, bool is_last)
+void grpc_call_submit_messages(struct grpc_call *call, const struct grpc_messages *messages)
 {
-    queue_message(call, message);
-    if (is_last)
+    queue_output(call, messages->encode(messages->parts, messages->count));
+    if (messages->is_last)
         set_status(call, GRPC_OK, NULL);
     grpc_connection_flush(call->connection);
 }

@@ -332,7 +332,7 @@ static nghttp2_session *new_session(struct grpc_connection *connection)
 
 void grpc_connection_open(struct conn *conn, struct grpc_worker *worker)
 {
-    static const struct grpc_transport http2 = {grpc_call_submit_message, grpc_call_submit_status, drain,
+    static const struct grpc_transport http2 = {grpc_call_submit_messages, grpc_call_submit_status, drain,
                                                 free_connection, false};
     struct grpc_connection *connection = grpc_connection_new(conn, worker, &http2);
     const struct grpc_server *server = connection->server;

@@ -57,10 +57,18 @@ struct grpc_server {
     _Atomic uint64_t held_bytes;
 };
 
+/* Response messages before they are encoded, as in grpc_call_send_parts. With `is_last`, GRPC_OK follows them. */
+struct grpc_messages {
+    grpc_encode_fn encode;
+    const struct str *parts;
+    size_t count, bytes;
+    bool is_last;
+};
+
 /* A connection speaks HTTP/2 itself, or is a proxy. These functions take only open calls. */
 struct grpc_transport {
-    /* With `is_last`, GRPC_OK follows the message. The memory limits have been checked. */
-    void (*send)(struct grpc_call *call, struct str message, bool is_last);
+    /* The memory limits have been checked. */
+    void (*send)(struct grpc_call *call, const struct grpc_messages *messages);
     /* With `at_once`, the output that still waits is dropped. */
     void (*finish)(struct grpc_call *call, enum grpc_status status, const char *text, bool at_once);
     /* Sends GOAWAY. The connection closes after its last call. */
@@ -183,7 +191,7 @@ void grpc_call_check_deadlines(void *connection_arg);
 /* Moves the first `len` bytes of the call's output to the socket's queue. */
 void grpc_call_write_output(struct grpc_call *call, size_t len);
 /* These two are HTTP/2's part of struct grpc_transport. */
-void grpc_call_submit_message(struct grpc_call *call, struct str message, bool is_last);
+void grpc_call_submit_messages(struct grpc_call *call, const struct grpc_messages *messages);
 void grpc_call_submit_status(struct grpc_call *call, enum grpc_status status, const char *text, bool at_once);
 
 /* ---- grpc_connection.c ---- */

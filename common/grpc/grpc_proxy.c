@@ -8,38 +8,50 @@
 
 /* ---- tasks ---- */
 
-static void submit(struct grpc_connection *connection, conn_task_fn task, struct grpc_command command,
-                   struct str rest)
+/* Returns the room for `len` bytes behind the command, or NULL if the connection has ended. */
+static uint8_t *submit(struct grpc_connection *connection, conn_task_fn task, struct grpc_command command,
+                       size_t len)
 {
-    struct grpc_command *data = conn_submit(connection->conn, task, sizeof command + rest.len);
+    struct grpc_command *data = conn_submit(connection->conn, task, sizeof command + len);
     if (!data) {
         grpc_connection_cancel_calls(connection);
-        return;
+        return NULL;
     }
     *data = command;
-    copy_to((uint8_t *)(data + 1), rest);
+    return (uint8_t *)(data + 1);
 }
 
-static void send_message(struct grpc_call *call, struct str message, bool is_last)
+static void send_messages(struct grpc_call *call, const struct grpc_messages *messages)
 {
-    if (is_last)
+    if (messages->is_last)
         call->state = GRPC_CALL_FINISHED;
-    grpc_call_set_queued_bytes(call, call->queued_bytes + message.len);
-    submit(call->connection, grpc_thread_send,
-           (struct grpc_command){.stream_id = call->stream_id, .is_last = is_last}, message);
+    grpc_call_set_queued_bytes(call, call->queued_bytes + messages->bytes);
+    const struct str *end = messages->parts + messages->count;
+    size_t len = 0;
+    for (const struct str *part = messages->parts; part < end; part++)
+        len += sizeof(uint32_t) + part->len;
+    struct grpc_command command = {
+        .stream_id = call->stream_id, .is_last = messages->is_last, .encode = messages->encode};
+    uint8_t *room = submit(call->connection, grpc_thread_send, command, len);
+    for (const struct str *part = messages->parts; room && part < end; part++) {
+        put_le32(room, (uint32_t)part->len);
+        room = copy_to(room + sizeof(uint32_t), *part);
+    }
 }
 
 static void finish(struct grpc_call *call, enum grpc_status status, const char *text, bool at_once)
 {
     call->state = GRPC_CALL_FINISHED;
-    submit(call->connection, grpc_thread_finish,
-           (struct grpc_command){.stream_id = call->stream_id, .status = status, .at_once = at_once},
-           text ? (struct str){text, strlen(text) + 1} : (struct str){"", 1});
+    struct grpc_command command = {.stream_id = call->stream_id, .status = status, .at_once = at_once};
+    struct str rest = text ? (struct str){text, strlen(text) + 1} : (struct str){"", 1};
+    uint8_t *room = submit(call->connection, grpc_thread_finish, command, rest.len);
+    if (room)
+        copy_to(room, rest);
 }
 
 static void drain(struct grpc_connection *connection)
 {
-    submit(connection, grpc_thread_drain, (struct grpc_command){0}, STR(""));
+    submit(connection, grpc_thread_drain, (struct grpc_command){0}, 0);
 }
 
 /* ---- events ---- */
@@ -108,7 +120,7 @@ static void free_connection(struct grpc_connection *connection)
 
 static void on_open(struct conn *conn)
 {
-    static const struct grpc_transport proxy = {send_message, finish, drain, free_connection, true};
+    static const struct grpc_transport proxy = {send_messages, finish, drain, free_connection, true};
     struct grpc_server *server = conn_user(conn);
     server->references++; /* It is for the thread. */
     struct grpc_connection *connection = grpc_connection_new(conn, &server->worker, &proxy);

@@ -234,24 +234,47 @@ void grpc_connection_close(struct grpc_connection *connection)
 
 /* ---- for the handler ---- */
 
-static void send_within_limits(struct grpc_call *call, struct str message, bool is_last)
+static struct buf *frame_message(const struct str *message, size_t count)
+{
+    (void)count;
+    struct buf *framed = buf_new(GRPC_PREFIX_BYTES + message->len);
+    framed->len = framed->cap;
+    grpc_put_prefix(framed->data, (uint32_t)message->len);
+    copy_to(framed->data + GRPC_PREFIX_BYTES, *message);
+    return framed;
+}
+
+static void send_within_limits(struct grpc_call *call, const struct grpc_messages *messages)
 {
     if (!grpc_call_is_open(call))
         return;
-    if (grpc_connection_has_room(call->connection, GRPC_PREFIX_BYTES + message.len))
-        call->connection->transport->send(call, message, is_last);
+    if (grpc_connection_has_room(call->connection, messages->bytes))
+        call->connection->transport->send(call, messages);
     else
         grpc_call_fail_for_memory(call);
 }
 
+static void send_message(struct grpc_call *call, struct str message, bool is_last)
+{
+    send_within_limits(
+        call, &(struct grpc_messages){frame_message, &message, 1, GRPC_PREFIX_BYTES + message.len, is_last});
+}
+
 void grpc_call_send(struct grpc_call *call, const void *message, size_t len)
 {
-    send_within_limits(call, (struct str){message, len}, false);
+    send_message(call, (struct str){message, len}, false);
+}
+
+void grpc_call_send_parts(struct grpc_call *call, grpc_encode_fn encode, const struct str *parts,
+                          size_t count, size_t bytes)
+{
+    ENSURE(count <= GRPC_PARTS_MAX);
+    send_within_limits(call, &(struct grpc_messages){encode, parts, count, bytes, false});
 }
 
 void grpc_call_respond(struct grpc_call *call, const void *message, size_t len)
 {
-    send_within_limits(call, (struct str){message, len}, true);
+    send_message(call, (struct str){message, len}, true);
 }
 
 void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text)

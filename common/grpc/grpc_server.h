@@ -129,6 +129,13 @@ bool grpc_call_is_open(const struct grpc_call *call);
 
 /* Sends a copy of one response message. If that exceeds a memory limit, the call fails with GRPC_RESOURCE_EXHAUSTED. */
 void grpc_call_send(struct grpc_call *call, const void *message, size_t len);
+/* Returns a new buffer with one or more messages, each behind its prefix (grpc_wire.h). Any thread may call it. */
+typedef struct buf *(*grpc_encode_fn)(const struct str *parts, size_t count);
+#define GRPC_PARTS_MAX 128u /* This limits the parts of one grpc_call_send_parts. */
+/* Sends the messages that `encode` makes of the parts. If the connection has a network thread, it runs there, on copies
+ * that are not aligned. `bytes` is about the size of its result, and counts as in grpc_call_send. */
+void grpc_call_send_parts(struct grpc_call *call, grpc_encode_fn encode, const struct str *parts,
+                          size_t count, size_t bytes);
 /* Sends the status behind all messages. The text may be NULL; it is copied, percent-encoded and cut to 1 KiB. */
 void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text);
 /* Sends a last message, and GRPC_OK behind it. */

@@ -61,8 +61,11 @@ void grpc_thread_send(struct conn *socket, const void *data, size_t len)
     struct grpc_call *call = open_call(socket, command);
     if (!call)
         return;
-    grpc_call_submit_message(call, (struct str){(const char *)(command + 1), len - sizeof *command},
-                             command->is_last);
+    struct str parts[GRPC_PARTS_MAX];
+    struct grpc_messages messages = {.encode = command->encode, .parts = parts, .is_last = command->is_last};
+    for (struct rd left = rd_of(command + 1, len - sizeof *command); rd_left(&left) > 0;)
+        parts[messages.count++] = rd_str(&left, rd_le32(&left));
+    grpc_call_submit_messages(call, &messages);
     /* Either this event or the end of the call tells the proxy that the message has been taken. */
     if (!command->is_last || call->output.bytes > 0 || call->backlog_bytes > 0)
         on_backlog(call);

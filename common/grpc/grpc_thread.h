@@ -28,13 +28,14 @@ struct grpc_event {
 struct grpc_command {
     int32_t stream_id;
     enum grpc_status status;
-    bool is_last, at_once; /* These are as in struct grpc_transport. */
+    bool is_last, at_once; /* These are as in struct grpc_messages and struct grpc_transport. */
+    grpc_encode_fn encode;
 };
 
 /* These are the thread_ops of the listener. Each connection takes over a reference to the server. */
 extern const struct conn_ops grpc_thread_ops;
 
-/* These are the tasks. A message follows the command of the first, and a text with its NUL that of the second. */
+/* These are the tasks. Behind its command, the first has parts, each with its length, and the second a C string. */
 void grpc_thread_send(struct conn *socket, const void *data, size_t len);
 void grpc_thread_finish(struct conn *socket, const void *data, size_t len);
 void grpc_thread_drain(struct conn *socket, const void *data, size_t len);

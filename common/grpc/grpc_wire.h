@@ -31,4 +31,11 @@ bool grpc_parse_timeout(struct str value, uint64_t *timeout_ms) MUSTCHECK;
 /* Returns the percent-encoded text, which the caller frees. A long text is cut between two UTF-8 characters. */
 char *grpc_encode_text(struct str text);
 
+/* Writes the prefix of a message of `len` bytes that is not compressed. */
+static inline void grpc_put_prefix(uint8_t prefix[GRPC_PREFIX_BYTES], uint32_t len)
+{
+    prefix[0] = 0;
+    put_be32(prefix + 1, len);
+}
+
 #endif

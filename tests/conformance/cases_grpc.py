@@ -1,7 +1,9 @@
 """The gRPC messaging service, as LedgerMQ's broker serves it and as RocketMQ's proxy does in front of its broker."""
 
 import copy
+import hashlib
 import sys
+import zlib
 from contextlib import closing
 from pathlib import Path
 
@@ -40,11 +42,18 @@ def queue_of(queue):
             "broker": broker.text(1), "brokerId": broker.integer(2), "addresses": len(broker.message(3).all(2))}
 
 
+def digest_fits(delivery):
+    """Checks the body as Java's SDK does, which shows its application only the result."""
+    digest = delivery.system.message(4)
+    texts = {1: f"{zlib.crc32(delivery.body):X}", 2: hashlib.md5(delivery.body).hexdigest().upper()}
+    return digest.text(2) == texts.get(digest.integer(1))
+
+
 def message_of(delivery):
     system = delivery.system
     return {"topic": delivery.message.message(1).text(2), "properties": delivery.message.mapping(2),
             "body": delivery.body.decode(), "tag": system.text(1), "keys": system.texts(2),
-            "digest": system.message(4).text(2).lower(), "digestType": system.message(4).integer(1),
+            "digestFits": digest_fits(delivery),
             "encoding": system.integer(5), "type": system.integer(TYPE), "bornHost": system.text(8), "attempt": delivery.attempt,
             "group": system.text(MESSAGE_GROUP), "trace": system.text(18),
             "present": {str(field): field in system for field in (3, 7, 9, 10, DELIVERY_TIME, 12, 14, 21, 22)}}

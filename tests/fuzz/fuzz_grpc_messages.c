@@ -2,8 +2,11 @@
  * fuzz_grpc_messages.c - message conversions, settings and credentials of gRPC over arbitrary bytes.
  *
  * Whatever is stored, the delivered message has only UTF-8 in its texts. Whatever a producer may send is delivered with
- * the same body, id, tag and message group. What send_wire.h reads and writes, protobuf-c does alike.
+ * the same body, id, tag and message group. What send_wire.h and ack_wire.h do, protobuf-c does alike.
  */
+#include <sys/param.h>
+
+#include "broker/protocols/grpc/ack_wire.h"
 #include "broker/protocols/grpc/client_settings.h"
 #include "broker/protocols/grpc/core/credential.h"
 #include "broker/protocols/grpc/core/delivery.h"
@@ -47,6 +50,25 @@ static void read_both_ways(struct arena *arena, struct str bytes)
     }
 }
 
+/* The bytes are the request, and then the only entry behind a group and a topic. */
+static void read_ack_both_ways(struct arena *arena, struct str bytes)
+{
+    uint8_t wrapped[256];
+    struct str names = STR("\x0A\x03\x12\x01g\x12\x03\x12\x01T\x1A"), entry = {bytes.p, bytes.len % 128};
+    uint8_t *length = copy_to(wrapped, names);
+    *length = (uint8_t)entry.len;
+    const struct str requests[] = {bytes,
+                                   {(const char *)wrapped, (size_t)(copy_to(length + 1, entry) - wrapped)}};
+    for (size_t i = 0; i < 2; i++) {
+        const Mq__AckMessageRequest *usual = ack_wire_read_usual(arena, requests[i]);
+        if (!usual)
+            continue;
+        const ProtobufCMessage *general =
+            arena_unpack(arena, &mq__ack_message_request__descriptor, requests[i]);
+        ENSURE(general && str_eq(encode(arena, &usual->base), encode(arena, general)));
+    }
+}
+
 /* The bytes are an offset, and three strings that end with a NUL. */
 static void write_both_ways(struct arena *arena, struct str bytes)
 {
@@ -71,7 +93,8 @@ static void write_both_ways(struct arena *arena, struct str bytes)
 
 static const Mq__Message *deliver(struct arena *arena, const struct stored *stored)
 {
-    const Mq__Message *message = delivery_convert(arena, stored, NULL);
+    const Mq__Message *message = delivery_convert(arena, stored);
+    ENSURE(message);
     const Mq__SystemProperties *system = message->system_properties;
     const ProtobufCBinaryData texts[] = {system->tag,        system->message_id,    system->message_group,
                                          system->lite_topic, system->trace_context, system->born_host};
@@ -121,6 +144,7 @@ static void deliver_any(struct arena *arena, struct str bytes)
     stored.body = rd_str(&left, rd_left(&left));
     stored.topic = STR("%DLQ%\xFF");
     stored.properties = str_cut(&stored.body, '\0');
+    stored.properties.len = MIN(stored.properties.len, MESSAGE_PROPERTIES_MAX);
     (void)deliver(arena, &stored);
 }
 
@@ -141,6 +165,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct arena arena = {0};
     send_and_deliver(&arena, bytes);
     read_both_ways(&arena, bytes);
+    read_ack_both_ways(&arena, bytes);
     write_both_ways(&arena, bytes);
     deliver_any(&arena, bytes);
     complete_settings(&arena, bytes);

@@ -62,7 +62,9 @@ static void look_up(const struct front *f, const struct pop_batch_ack *message, 
     if (!queue->topic || id >= queue->topic->queue_count || !group_name_ok(message->group))
         return;
     queue->leases = state_lease_queue(f->state, message->group, queue->topic, id);
-    if (!state_lease_cursor(f->state, message->group, queue->topic, id, &queue->cursor))
+    if (queue->leases)
+        queue->cursor = queue->leases->cursor;
+    else if (!state_lease_cursor(f->state, message->group, queue->topic, id, &queue->cursor))
         queue->cursor = 0;
 }
 

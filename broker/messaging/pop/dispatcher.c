@@ -182,7 +182,6 @@ void dispatcher_give_back(struct pop *pop)
 void dispatcher_answer(struct pop *pop, struct pop_result result)
 {
     result.kind = pop->kind;
-    result.is_bulk = pop->is_bulk;
     result.fifo = pop->fifo;
     result.invisible_ms = pop->invisible_ms;
     if (result.pop_time_ms == 0)

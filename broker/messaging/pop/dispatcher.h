@@ -32,7 +32,7 @@ struct pop {
     uint32_t count_max, invisible_ms, max_attempts;
     uint32_t empty_rounds; /* It counts the committed rounds that gave it no message. */
     uint64_t attempt_id;   /* See attempt_id.h. It is 0 if there is nothing to repeat. */
-    bool fifo, from_first, is_bulk;
+    bool fifo, from_first;
     bool leaves_order_open; /* The request does not say whether it is FIFO. */
     bool has_waited;
     bool was_woken; /* Its current round was begun because there seemed to be work. */

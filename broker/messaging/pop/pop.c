@@ -304,7 +304,6 @@ static struct pop *pop_new(struct pops *pops, const struct request *req, const s
         .attempt_id = attempt_id_of(request->attempt_id),
         .fifo = fifo,
         .leaves_order_open = request->kind == POP_TAKE && request->order == POP_ORDER_OF_GROUP,
-        .is_bulk = request->is_bulk,
         .from_first = request->from_first};
     if (request->kind == POP_TAKE)
         pop->filter_id = group_filters_note(&d->filters, filter, request->expression,

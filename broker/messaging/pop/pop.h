@@ -38,7 +38,7 @@ enum pop_status { POP_FOUND, POP_NOTHING, POP_TOO_MANY_WAIT };
 struct pop_result {
     enum pop_kind kind;
     enum pop_status status;
-    bool fifo, is_bulk;
+    bool fifo;
     uint32_t invisible_ms;
     uint64_t pop_time_ms;
     uint64_t remaining;   /* About so many messages are left to take. */

@@ -5,6 +5,7 @@
 
 #include "broker/pipeline/config/settings.h"
 #include "broker/pipeline/context/counters.h"
+#include "broker/protocols/grpc/ack_wire.h"
 #include "broker/protocols/grpc/consume/consume.h"
 #include "broker/protocols/grpc/core/bridge.h"
 #include "broker/protocols/grpc/core/route_cache.h"
@@ -70,12 +71,13 @@ static void on_call(struct grpc_call *stream)
 static void decode(struct call *call, const ProtobufCMessageDescriptor *type, struct str bytes)
 {
     bool is_too_large;
-    if (type == &mq__send_message_request__descriptor) {
+    if (type == &mq__send_message_request__descriptor)
         call->request = send_wire_read_usual(&call->arena, bytes);
-        if (call->request)
-            return;
-        arena_release(&call->arena);
-    }
+    else if (type == &mq__ack_message_request__descriptor)
+        call->request = ack_wire_read_usual(&call->arena, bytes);
+    if (call->request)
+        return;
+    arena_release(&call->arena);
     call->request = arena_unpack_within(&call->arena, type, bytes, ARENA_SPARE_BYTES, &is_too_large);
     if (is_too_large && call_resize(call, bytes.len + LARGE_SPARE_BYTES)) {
         arena_release(&call->arena);

@@ -1,22 +1,12 @@
 /* send_wire.c - see send_wire.h. The numbers of the fields are those of proto/messaging.proto. */
 #include "broker/protocols/grpc/send_wire.h"
 
-/* A field begins with its tag, which has its number and its wire type. */
-#define NUMBER(field) ((field) << 3)
-#define BYTES(field)  ((field) << 3 | 2)
+#include "broker/protocols/grpc/core/wire.h"
 
-#define TAG_MAX_BYTES    2u
-#define LENGTH_MAX_BYTES 4u
-#define VARINT_MAX_BYTES 10u
-#define ENTRY_MAX_BYTES  64u /* An entry takes at most so much besides its strings. */
-#define STATUS_OK        STR("\x0A\x08\x08\xA0\x9C\x01\x12\x02OK") /* It is field 1 of response and entry. */
+#define ENTRY_MAX_BYTES 64u /* An entry takes at most so much besides its strings. */
+#define STATUS_OK       STR("\x0A\x08\x08\xA0\x9C\x01\x12\x02OK") /* It is field 1 of response and entry. */
 
 /* ---- the request ---- */
-
-struct field {
-    uint64_t tag, number;
-    ProtobufCBinaryData bytes;
-};
 
 /* All parts of a request, but for its lists. */
 struct parts {
@@ -27,44 +17,12 @@ struct parts {
     Mq__Timestamp born;
 };
 
-static inline uint64_t read_varint(struct rd *r, uint32_t max_bytes)
-{
-    if (r->p < r->end && *r->p < 0x80)
-        return *r->p++;
-    uint64_t value = 0;
-    for (uint32_t i = 0; i < max_bytes && r->p < r->end; i++) {
-        value |= (uint64_t)(*r->p & 0x7F) << 7 * i;
-        if (*r->p++ < 0x80)
-            return value;
-    }
-    r->bad = true;
-    return 0;
-}
-
-/* Returns false at the end, and if `r` has turned bad. Of a wire type that is not used here, only the tag is right. */
-__attribute__((always_inline)) static inline bool next_field(struct rd *r, struct field *field)
-{
-    if (r->p == r->end)
-        return false;
-    field->tag = read_varint(r, TAG_MAX_BYTES);
-    bool has_bytes = field->tag & 2;
-    field->number = read_varint(r, has_bytes ? LENGTH_MAX_BYTES : VARINT_MAX_BYTES);
-    size_t len = has_bytes ? field->number : 0;
-    field->bytes = (ProtobufCBinaryData){len, (uint8_t *)rd_take(r, len)};
-    return !r->bad;
-}
-
-static char *string_of(struct arena *arena, ProtobufCBinaryData bytes)
-{
-    return arena_copy(arena, (struct str){(const char *)bytes.data, bytes.len});
-}
-
 /* Each of these returns false if its message is not of the usual form. */
 
 static bool read_timestamp(ProtobufCBinaryData bytes, Mq__Timestamp *out)
 {
     struct rd r = rd_of(bytes.data, bytes.len);
-    for (struct field f; next_field(&r, &f);) {
+    for (struct field f; wire_next(&r, &f);) {
         if (f.tag == NUMBER(1))
             out->seconds = (int64_t)f.number;
         else if (f.tag == NUMBER(2))
@@ -78,38 +36,15 @@ static bool read_timestamp(ProtobufCBinaryData bytes, Mq__Timestamp *out)
 static bool read_digest(struct arena *arena, ProtobufCBinaryData bytes, Mq__Digest *out)
 {
     struct rd r = rd_of(bytes.data, bytes.len);
-    for (struct field f; next_field(&r, &f);) {
+    for (struct field f; wire_next(&r, &f);) {
         if (f.tag == NUMBER(1))
             out->type = (Mq__DigestType)f.number;
         else if (f.tag == BYTES(2) && !*out->checksum)
-            out->checksum = string_of(arena, f.bytes);
+            out->checksum = wire_string(arena, f.bytes);
         else
             return false;
     }
     return !r.bad;
-}
-
-/* Reads a message that has two strings. */
-static bool read_pair(ProtobufCBinaryData bytes, ProtobufCBinaryData *first, ProtobufCBinaryData *second)
-{
-    struct rd r = rd_of(bytes.data, bytes.len);
-    for (struct field f; next_field(&r, &f);) {
-        if (f.tag != BYTES(1) && f.tag != BYTES(2))
-            return false;
-        *(f.tag == BYTES(1) ? first : second) = f.bytes;
-    }
-    return !r.bad;
-}
-
-static bool read_topic(struct arena *arena, ProtobufCBinaryData bytes, Mq__Resource *out)
-{
-    ProtobufCBinaryData space = {0}, name = {0};
-    if (!read_pair(bytes, &space, &name))
-        return false;
-    if (space.len > 0)
-        out->resource_namespace = string_of(arena, space);
-    out->name = string_of(arena, name);
-    return true;
 }
 
 static bool add_key(struct arena *arena, ProtobufCBinaryData bytes, Mq__SystemProperties *system)
@@ -131,7 +66,7 @@ static bool add_property(struct arena *arena, ProtobufCBinaryData bytes, Mq__Mes
             (Mq__Property **)arena_new(arena, SEND_WIRE_PROPERTIES_MAX, sizeof(Mq__Property *));
     Mq__Property *property = arena_message(arena, &mq__property__descriptor);
     message->user_properties[message->n_user_properties++] = property;
-    return read_pair(bytes, &property->key, &property->value);
+    return wire_read_pair(bytes, &property->key, &property->value);
 }
 
 /* Protobuf merges a message that occurs twice. That is not usual. */
@@ -186,7 +121,7 @@ static bool read_system_field(struct arena *arena, const struct field *f, struct
 static bool read_system(struct arena *arena, ProtobufCBinaryData bytes, struct parts *parts)
 {
     struct rd r = rd_of(bytes.data, bytes.len);
-    for (struct field f; next_field(&r, &f);)
+    for (struct field f; wire_next(&r, &f);)
         if (!read_system_field(arena, &f, parts))
             return false;
     return !r.bad;
@@ -197,10 +132,10 @@ static bool read_message(struct arena *arena, struct str bytes, struct parts *pa
     Mq__Message *message = &parts->message;
     struct rd r = rd_of(bytes.p, bytes.len);
     bool is_usual = true;
-    for (struct field f; is_usual && next_field(&r, &f);) {
+    for (struct field f; is_usual && wire_next(&r, &f);) {
         if (f.tag == BYTES(1) && !message->topic) {
             message->topic = &parts->topic;
-            is_usual = read_topic(arena, f.bytes, &parts->topic);
+            is_usual = wire_read_resource(arena, f.bytes, &parts->topic);
         } else if (f.tag == BYTES(2)) {
             is_usual = add_property(arena, f.bytes, message);
         } else if (f.tag == BYTES(3) && !message->system_properties) {
@@ -224,45 +159,27 @@ Mq__SendMessageRequest *send_wire_read_usual(struct arena *arena, struct str byt
                                        MQ__TIMESTAMP__INIT};
     struct rd r = rd_of(bytes.p, bytes.len);
     struct field only;
-    if (!next_field(&r, &only) || only.tag != BYTES(1) || rd_left(&r) > 0)
+    if (!wire_next(&r, &only) || only.tag != BYTES(1) || rd_left(&r) > 0)
         return NULL;
     struct parts *parts = (void *)arena_copy(arena, (struct str){(const char *)&empty, sizeof empty});
     parts->list = &parts->message;
     parts->request.messages = &parts->list;
     parts->request.n_messages = 1;
-    struct str message = {string_of(arena, only.bytes), only.bytes.len};
+    struct str message = {wire_string(arena, only.bytes), only.bytes.len};
     return read_message(arena, message, parts) ? &parts->request : NULL;
 }
 
 /* ---- the response ---- */
 
-static uint8_t *put_varint(uint8_t *p, uint64_t value)
+static void put_entry(struct wr *w, const struct send_wire_entry *entry)
 {
-    for (; value >= 0x80; value >>= 7)
-        *p++ = (uint8_t)(value | 0x80);
-    *p = (uint8_t)value;
-    return p + 1;
-}
-
-static uint8_t *put_bytes(uint8_t *p, uint8_t tag, struct str bytes)
-{
-    if (bytes.len == 0)
-        return p;
-    *p = tag;
-    return copy_to(put_varint(p + 1, bytes.len), bytes);
-}
-
-/* The entry is written behind the longest possible head, and then moves to its place. */
-static uint8_t *put_entry(uint8_t *p, const struct send_wire_entry *entry)
-{
-    uint8_t *begin = p + 1 + VARINT_MAX_BYTES, *end = copy_to(begin, STATUS_OK);
-    end = put_bytes(end, BYTES(2), entry->message_id);
-    end = put_bytes(end, BYTES(3), entry->transaction_id);
-    if (entry->offset != 0)
-        end = put_varint(put_varint(end, NUMBER(4)), entry->offset);
-    size_t len = (size_t)(put_bytes(end, BYTES(5), entry->recall_handle) - begin);
-    p = put_varint(put_varint(p, BYTES(2)), len);
-    return (uint8_t *)memmove(p, begin, len) + len;
+    uint8_t *begin = wire_begin(w, 2);
+    wr_bytes(w, STATUS_OK.p, STATUS_OK.len);
+    wire_put_bytes(w, 2, entry->message_id);
+    wire_put_bytes(w, 3, entry->transaction_id);
+    wire_put_number(w, 4, (int64_t)entry->offset);
+    wire_put_bytes(w, 5, entry->recall_handle);
+    wire_end(w, begin);
 }
 
 struct str send_wire_write(struct arena *arena, const struct send_wire_entry *entries, size_t count)
@@ -270,8 +187,11 @@ struct str send_wire_write(struct arena *arena, const struct send_wire_entry *en
     size_t max_bytes = STATUS_OK.len;
     for (const struct send_wire_entry *e = entries; e < entries + count; e++)
         max_bytes += ENTRY_MAX_BYTES + e->message_id.len + e->transaction_id.len + e->recall_handle.len;
-    uint8_t *begin = arena_new(arena, max_bytes, 1), *p = copy_to(begin, STATUS_OK);
+    uint8_t *begin = arena_new(arena, max_bytes, 1);
+    struct wr w = wr_of(begin, max_bytes);
+    wr_bytes(&w, STATUS_OK.p, STATUS_OK.len);
     for (size_t i = 0; i < count; i++)
-        p = put_entry(p, &entries[i]);
-    return (struct str){(const char *)begin, (size_t)(p - begin)};
+        put_entry(&w, &entries[i]);
+    ENSURE(!w.full);
+    return (struct str){(const char *)begin, (size_t)(w.p - begin)};
 }

@@ -85,15 +85,14 @@ bool transaction_on_request(struct session *session, const struct remoting_cmd *
         return true;
     struct arena arena = {0};
     Mq__RecoverOrphanedTransactionCommand check = MQ__RECOVER_ORPHANED_TRANSACTION_COMMAND__INIT;
-    Mq__Resource topic = MQ__RESOURCE__INIT;
-    topic.name = values_string(&arena, half.topic);
-    check.message = delivery_convert(&arena, &half, &topic);
+    check.message = delivery_convert(&arena, &half);
     check.transaction_id = format_id(&arena, session->gateway, remoting_i64_or(request, "commitLogOffset", 0),
                                      remoting_i64_or(request, "tranStateTableOffset", 0));
     Mq__TelemetryCommand command = MQ__TELEMETRY_COMMAND__INIT;
     command.command_case = MQ__TELEMETRY_COMMAND__COMMAND_RECOVER_ORPHANED_TRANSACTION_COMMAND;
     command.recover_orphaned_transaction_command = &check;
-    (void)session_push(session, &command); /* The leader asks again if no answer comes. */
+    if (check.message)
+        (void)session_push(session, &command); /* The leader asks again if no answer comes. */
     arena_release(&arena);
     return true;
 }

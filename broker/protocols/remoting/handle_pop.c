@@ -82,7 +82,7 @@ static void keep_below_java_limit(struct buf *body)
     }
 }
 
-static void answer_pop(struct pending *p, const struct pop_result *r)
+static void answer(struct pending *p, const struct pop_result *r, bool has_lists)
 {
     struct remoting_out out;
     struct offset_lists lists;
@@ -99,11 +99,21 @@ static void answer_pop(struct pending *p, const struct pop_result *r)
     remoting_put_i64(&out, "restNum", (int64_t)r->remaining);
     if (r->kind == POP_TAKE && !r->fifo && r->messages && p->reply.library.language == LANG_JAVA)
         keep_below_java_limit(r->messages);
-    if (r->kind == POP_TAKE && !r->is_bulk && r->messages && list_offsets(r->messages, &lists)) {
+    if (has_lists && r->messages && list_offsets(r->messages, &lists)) {
         remoting_put_str(&out, "startOffsetInfo", (struct str){lists.starts, lists.starts_len});
         remoting_put_str(&out, "msgOffsetInfo", (struct str){lists.offsets, lists.offsets_len});
     }
     reply_out(&p->reply, &out, r->messages);
+}
+
+static void answer_with_lists(struct pending *p, const struct pop_result *r)
+{
+    answer(p, r, true);
+}
+
+static void answer_without_lists(struct pending *p, const struct pop_result *r)
+{
+    answer(p, r, false);
 }
 
 static void answer_notification(struct pending *p, const struct pop_result *r)
@@ -172,8 +182,9 @@ void handle_pop(struct request *req)
                                   .order = order_of(cmd),
                                   .is_bulk = remoting_has(cmd, FIELD_BULK_COUNT),
                                   .from_first =
-                                      remoting_i64_or(cmd, "initMode", POP_INIT_MIN) == POP_INIT_MIN,
-                                  .done = answer_pop};
+                                      remoting_i64_or(cmd, "initMode", POP_INIT_MIN) == POP_INIT_MIN};
+    bool needs_lists = !request.is_bulk && !remoting_bool_or(cmd, FIELD_GRPC, false);
+    request.done = needs_lists ? answer_with_lists : answer_without_lists;
     if (req->reply.oneway) /* Nobody would get the messages. */
         return;
     if (read_queue(req, &request) && fits_group(req, request.group) &&
@@ -185,7 +196,7 @@ void handle_pop(struct request *req)
 void handle_peek(struct request *req)
 {
     const struct consume_handlers *handlers = req->user;
-    struct pop_request request = {.kind = POP_PEEK, .done = answer_pop};
+    struct pop_request request = {.kind = POP_PEEK, .done = answer_without_lists};
     if (!read_queue(req, &request) || !read_number(req, "maxMsgNums", &request.count_max))
         return;
     if (request.count_max > POP_MESSAGES_MAX) /* RocketMQ refuses this only in a pop. */

@@ -16,8 +16,11 @@ static const struct json *parse(const char *text, struct json_doc **doc)
 
 struct lite_group_config lite_group_config(const struct group *g)
 {
+    /* Each gRPC receive asks, and most groups have none of these attributes. JSON can spell a name with escapes. */
+    const char *text = g ? g->config_json : NULL;
+    bool may_be_lite = text && (strstr(text, "lite.") || strchr(text, '\\'));
     struct json_doc *doc;
-    const struct json *attributes = json_get(parse(g ? g->config_json : NULL, &doc), "attributes");
+    const struct json *attributes = json_get(parse(may_be_lite ? text : NULL, &doc), "attributes");
     int64_t quota = json_get_i64(attributes, ATTR_LITE_QUOTA, LITE_QUOTA_DEFAULT);
     struct lite_group_config c = {
         .exclusive = str_is(json_get_str(attributes, ATTR_LITE_MODEL), "Exclusive"),

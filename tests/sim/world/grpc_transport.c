@@ -157,6 +157,20 @@ void __wrap_grpc_call_send(struct grpc_call *call, const void *message, size_t l
     bld_bytes(&call->responses, message, len);
 }
 
+STAND_IN(grpc_call_send_parts);
+void __wrap_grpc_call_send_parts(struct grpc_call *call, grpc_encode_fn encode, const struct str *parts,
+                                 size_t count, size_t bytes)
+{
+    (void)bytes;
+    struct buf *framed = encode(parts, count);
+    for (struct rd left = rd_of(framed->data, framed->len); rd_left(&left) > 0;) {
+        ENSURE(rd_u8(&left) == 0);
+        struct str message = rd_str(&left, rd_be32(&left));
+        __wrap_grpc_call_send(call, message.p, message.len);
+    }
+    buf_unref(framed);
+}
+
 STAND_IN(grpc_call_respond);
 void __wrap_grpc_call_respond(struct grpc_call *call, const void *message, size_t len)
 {

@@ -142,7 +142,7 @@ def check_lite(replica):
 
 
 def one_broker(root):
-    _, replica = start(root)
+    _, replica = start(root, serverSelectorThreads=1)
     for check in (check_handles, check_refusals, check_cancellation, check_consumer_before_its_topic,
                   check_node_gets_the_retry_policy, check_fifo, check_lite):
         check(replica)

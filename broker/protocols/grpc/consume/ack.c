@@ -8,9 +8,11 @@
 #include "broker/protocols/grpc/core/route_cache.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
+#include "broker/protocols/grpc/core/wire.h"
 #include "common/protocol/codes.h"
 
-#define ACK_ENTRIES_MAX 4096u /* This limits the entries of one AckMessage. */
+#define ACK_ENTRIES_MAX  4096u /* This limits the entries of one AckMessage. */
+#define RESULT_MAX_BYTES 48u   /* The result of an entry takes at most so much besides its texts. */
 
 enum purpose { PURPOSE_ACK, PURPOSE_CHANGE, PURPOSE_DEAD_LETTER };
 
@@ -29,24 +31,36 @@ struct batch {
     struct entry entries[];
 };
 
+static void put_text(struct arena *arena, struct wr *w, uint32_t field, const char *text)
+{
+    wire_put_bytes(w, field, values_str(values_utf8(arena, str_of(text))));
+}
+
 static void respond_to_ack(const struct batch *batch)
 {
     struct call *call = batch->call;
     const Mq__AckMessageRequest *request = call->request;
-    Mq__AckMessageResponse response = MQ__ACK_MESSAGE_RESPONSE__INIT;
-    response.n_entries = batch->count;
-    response.entries = (Mq__AckMessageResultEntry **)arena_new(&call->arena, batch->count,
-                                                               sizeof(Mq__AckMessageResultEntry *));
+    Mq__Status *status = batch->entries[0].status;
+    size_t max_bytes = 0;
     for (uint32_t i = 0; i < batch->count; i++) {
-        Mq__AckMessageResultEntry *result =
-            arena_message(&call->arena, &mq__ack_message_result_entry__descriptor);
-        result->message_id = values_string(&call->arena, str_of(request->entries[i]->message_id));
-        result->receipt_handle = values_string(&call->arena, str_of(request->entries[i]->receipt_handle));
-        result->status = batch->entries[i].status;
-        response.entries[i] = result;
-        response.status = status_combine(response.status, result->status);
+        const Mq__AckMessageEntry *entry = request->entries[i];
+        status = status_combine(status, batch->entries[i].status);
+        max_bytes += RESULT_MAX_BYTES + strlen(batch->entries[i].status->message) +
+                     VALUES_GROWTH_MAX * (strlen(entry->message_id) + strlen(entry->receipt_handle));
     }
-    call_respond(call, &response.base);
+    max_bytes += RESULT_MAX_BYTES + strlen(status->message);
+    uint8_t *bytes = arena_new(&call->arena, max_bytes, 1);
+    struct wr w = wr_of(bytes, max_bytes);
+    wire_put_status(&w, 1, status);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        uint8_t *begin = wire_begin(&w, 2);
+        put_text(&call->arena, &w, 1, request->entries[i]->message_id);
+        put_text(&call->arena, &w, 2, request->entries[i]->receipt_handle);
+        wire_put_status(&w, 3, batch->entries[i].status);
+        wire_end(&w, begin);
+    }
+    ENSURE(!w.full);
+    call_respond_encoded(call, (struct str){(const char *)bytes, (size_t)(w.p - bytes)});
 }
 
 /* SDKs store the response's handle even after a failure, so it is then the old one, with which they can try again. */
@@ -192,8 +206,9 @@ static void add_entry(struct batch *batch, const char *handle, const char *lite_
     struct entry *entry = &batch->entries[batch->count++];
     entry->batch = batch;
     entry->receipt = batch->names;
+    entry->receipt.handle_text = str_of(handle);
     struct err err;
-    if (pop_handle_parse(str_of(handle), &entry->receipt.handle, &err) != 0) {
+    if (pop_handle_parse(entry->receipt.handle_text, &entry->receipt.handle, &err) != 0) {
         entry->status = status_new(arena, MQ__CODE__INVALID_RECEIPT_HANDLE, "%s", err.text);
     } else if (lite_topic[0]) {
         entry->receipt.lite_topic = str_of(lite_topic);

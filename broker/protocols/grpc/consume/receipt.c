@@ -8,13 +8,15 @@
 static void begin(struct receipt_request *request, int32_t code, const struct receipt *receipt)
 {
     struct remoting_out *out = &request->out;
-    size_t len = pop_handle_format(&receipt->handle, request->handle);
+    struct str handle = receipt->handle_text;
+    if (handle.len == 0)
+        handle = (struct str){request->handle, pop_handle_format(&receipt->handle, request->handle)};
     bridge_begin(out, code);
     remoting_put_str(out, "consumerGroup", receipt->group);
     remoting_put_str(out, "topic", receipt->topic);
     remoting_put_i64(out, "queueId", receipt->handle.queue_id);
     remoting_put_i64(out, "offset", (int64_t)receipt->handle.offset);
-    remoting_put_str(out, "extraInfo", (struct str){request->handle, len});
+    remoting_put_str(out, "extraInfo", handle);
     if (receipt->lite_topic.len > 0)
         remoting_put_str(out, FIELD_LITE_TOPIC, receipt->lite_topic);
 }

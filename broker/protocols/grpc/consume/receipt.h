@@ -10,6 +10,7 @@ struct receipt {
     struct str group, topic;
     struct str lite_topic; /* It is empty unless the message was received from a lite topic. */
     struct pop_handle handle;
+    struct str handle_text; /* It is empty unless the client has sent the handle. */
     const char *address; /* The remoting address of the broker group that has the lease; NULL for this one. */
 };
 

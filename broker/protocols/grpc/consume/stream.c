@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/config/settings.h"
+#include "broker/protocols/grpc/consume/encoding.h"
 #include "broker/protocols/grpc/consume/internal.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
@@ -17,14 +18,19 @@
 
 #define ENVELOPE_BYTES (128u << 10) /* It covers what a call holds besides one body. */
 
+_Static_assert(ENCODING_PARTS_MAX <= GRPC_PARTS_MAX, "a response is one call of grpc_call_send_parts");
+
 /* One response while it is written. */
 struct stream {
     struct call *call;
     struct item {
         struct receipt receipt;
+        struct buf *plain; /* It is the inflated body, or NULL. */
         enum pop_failure failure;
         bool is_written;
     } items[POP_MESSAGES_MAX];
+    struct encoding_head head;
+    struct str parts[ENCODING_PARTS_MAX];
     uint32_t count, examined, written, renewed;
     uint64_t body_bytes; /* It sums up the inflated bodies, also those that proved too large. */
     bool is_full, has_failed, lacks_memory;
@@ -48,19 +54,13 @@ bool stream_write_timestamp(struct call *call)
 
 /* ---- messages ---- */
 
-static bool write_message(struct call *call, const struct stored *stored, const struct pop_handle *handle)
+/* MD5 costs more than all the rest of a delivery. These SDKs compare a CRC as hexadecimal text, or check no digest.
+ * Node's compares it as decimal text. */
+static bool takes_crc(const struct session *session)
 {
-    const Mq__ReceiveMessageRequest *request = call->request;
-    char text[POP_HANDLE_MAX];
-    pop_handle_format(handle, text);
-    struct arena arena = {0};
-    Mq__ReceiveMessageResponse response = MQ__RECEIVE_MESSAGE_RESPONSE__INIT;
-    response.content_case = MQ__RECEIVE_MESSAGE_RESPONSE__CONTENT_MESSAGE;
-    response.message = delivery_convert(&arena, stored, request->message_queue->topic);
-    response.message->system_properties->receipt_handle = text;
-    bool written = call_write(call, &response.base);
-    arena_release(&arena);
-    return written;
+    int32_t sdk = session->language;
+    return sdk == LANG_JAVA || sdk == LANG_GO || sdk == LANG_CPP || sdk == SESSION_DOTNET ||
+           sdk == SESSION_PYTHON || sdk == SESSION_RUST;
 }
 
 static uint64_t budget_bytes(const struct stream *s)
@@ -79,46 +79,57 @@ static size_t room_bytes(const struct stream *s)
     return (size_t)(budget - MIN(budget, s->body_bytes));
 }
 
-/* Replaces a compressed body by *plain, which the caller frees. Fails as body_inflate does, also for a plain body. */
-static int inflate_within(struct stored *stored, size_t max_bytes, struct buf **plain)
+/* Inflates a compressed body into *plain. Fails as body_inflate does, also for a plain body. */
+static int inflate_within(const struct message *m, size_t max_bytes, struct buf **plain)
 {
-    if (!(stored->sys_flag & SYS_COMPRESSED))
-        return stored->body.len > max_bytes ? ERR_TOO_LARGE : 0;
-    int rc = body_inflate(stored->sys_flag, stored->body.p, stored->body.len, max_bytes, plain);
-    if (rc == 0) {
-        stored->body = buf_str(*plain);
-        stored->sys_flag &= ~SYS_COMPRESSED;
-    }
-    return rc;
+    if (!(m->sys_flag & SYS_COMPRESSED))
+        return m->body.len > max_bytes ? ERR_TOO_LARGE : 0;
+    return body_inflate(m->sys_flag, m->body.p, m->body.len, max_bytes, plain);
 }
 
-static void write_item(struct stream *s, struct item *item, const struct stored *stored)
+/* `stored` are the bytes of `m`. */
+static void examine(struct stream *s, struct item *item, const struct message *m, struct str stored)
 {
-    s->has_failed = s->written == 0 && !stream_write_status(s->call, status_ok());
-    if (s->has_failed)
-        return;
-    /* The client cannot cancel in the middle of a turn, so only a memory limit ends the stream from here on. */
-    s->lacks_memory = s->has_failed = !write_message(s->call, stored, &item->receipt.handle);
-    item->is_written = true;
-    s->written++;
-}
-
-static void examine(struct stream *s, struct item *item, struct stored stored)
-{
-    struct buf *plain = NULL;
     size_t room = room_bytes(s);
-    int rc = inflate_within(&stored, room, &plain);
+    int rc = inflate_within(m, room, &item->plain);
     s->is_full = rc == ERR_TOO_LARGE && s->examined > 0;
     if (s->is_full)
         return;
+    size_t body_bytes = item->plain ? item->plain->len : m->body.len;
     s->examined++;
-    s->body_bytes += rc == ERR_TOO_LARGE ? room : stored.body.len;
+    s->body_bytes += rc == ERR_TOO_LARGE ? room : body_bytes;
     /* Whoever reads a dead-letter queue wants to see just these messages, and gets their stored bytes. */
-    if (rc == 0 || str_starts(item->receipt.topic, DLQ_PREFIX))
-        write_item(s, item, &stored);
-    else
+    if (rc != 0 && !str_starts(item->receipt.topic, DLQ_PREFIX)) {
         item->failure = rc == ERR_TOO_LARGE ? POP_BODY_TOO_LARGE : POP_BODY_CORRUPT;
-    buf_unref(plain);
+        return;
+    }
+    item->is_written = true;
+    s->head.bytes += body_bytes + m->properties.len;
+    s->head.inflate_rcs[s->written] = m->sys_flag & SYS_COMPRESSED ? rc : 0;
+    s->parts[PART_MESSAGES + 2 * s->written] = stored;
+    s->parts[PART_MESSAGES + 2 * s->written++ + 1] = buf_str(item->plain);
+}
+
+static void send_written(struct stream *s, const struct pop_handle *common, bool lite)
+{
+    s->has_failed = !stream_write_status(s->call, status_ok());
+    if (s->has_failed)
+        return;
+    const Mq__ReceiveMessageRequest *request = s->call->request;
+    struct str *parts = s->parts;
+    parts[PART_HEAD] = (struct str){(const char *)&s->head, sizeof s->head};
+    parts[PART_NAMESPACE] = str_of(request->message_queue->topic->resource_namespace);
+    parts[PART_TOPIC] = str_of(request->message_queue->topic->name);
+    parts[PART_BROKER] = common->broker;
+    s->head.handle = *common;
+    s->head.is_lite = lite;
+    s->head.takes_crc = takes_crc(s->call->session);
+    s->head.bytes += s->written * (ENCODING_USUAL_BYTES + parts[PART_NAMESPACE].len + parts[PART_TOPIC].len +
+                                   parts[PART_BROKER].len);
+    /* The client cannot cancel in the middle of a turn, so only a memory limit ends the stream from here on. */
+    s->lacks_memory = s->has_failed =
+        !call_write_parts(s->call, encoding_run, parts, PART_MESSAGES + 2 * s->written, s->head.bytes) ||
+        !stream_write_timestamp(s->call);
 }
 
 /* ---- the next pop ---- */
@@ -185,12 +196,12 @@ static void settle(struct stream *s, const struct item *item, bool fails_again)
     }
 }
 
-static struct receipt receipt_of(struct receipt receipt, bool lite, const struct stored *stored)
+static struct receipt receipt_of(struct receipt receipt, bool lite, const struct message *m)
 {
-    receipt.handle.queue_id = lite ? 0 : (uint32_t)stored->queue_id;
-    receipt.handle.offset = (uint64_t)stored->queue_offset;
+    receipt.handle.queue_id = lite ? 0 : (uint32_t)m->queue_id;
+    receipt.handle.offset = m->queue_offset;
     if (lite)
-        receipt.lite_topic = message_property(stored->properties, PROP_LITE_TOPIC);
+        receipt.lite_topic = message_property(m->properties, PROP_LITE_TOPIC);
     return receipt;
 }
 
@@ -202,21 +213,23 @@ bool stream_deliver(struct call *call, const struct receipt *source, bool lite,
     common.handle.fifo = remoting_i64_or(response, "reviveQid", 0) == POP_FIFO_REVIVE_QID;
     struct stream s = {.call = call, .has_failed = call->session->ended || call->cancelled};
     struct rd left = rd_of(response->body.p, response->body.len);
-    struct stored stored;
-    struct err err;
-    while (s.count < POP_MESSAGES_MAX && rd_left(&left) > 0 && stored_next(&left, &stored, &err) == 0) {
+    struct message m;
+    while (s.count < POP_MESSAGES_MAX && message_decode(left.p, rd_left(&left), false, &m) == 0) {
         struct item *item = &s.items[s.count++];
-        item->receipt = receipt_of(common, lite, &stored);
+        struct str stored = rd_str(&left, m.total_size);
+        item->receipt = receipt_of(common, lite, &m);
         if (!s.is_full && !s.has_failed)
-            examine(&s, item, stored);
+            examine(&s, item, &m, stored);
     }
-    if (s.written > 0 && !s.has_failed)
-        s.lacks_memory = s.has_failed = !stream_write_timestamp(call);
+    if (s.written > 0)
+        send_written(&s, &common.handle, lite);
     const struct consumer *limited = find_limited(call, source->topic);
     bool fails_again = s.lacks_memory && s.count == 1 && limited && limited->lacked_memory;
     if (s.examined > 0)
         adapt_batch_size(&s, source->topic);
-    for (uint32_t i = 0; i < s.count; i++)
+    for (uint32_t i = 0; i < s.count; i++) {
         settle(&s, &s.items[i], fails_again);
+        buf_unref(s.items[i].plain);
+    }
     return s.written > 0 && !s.has_failed;
 }

@@ -10,7 +10,6 @@
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/usage.h"
 #include "common/base/mem.h"
-#include "common/grpc/grpc_server.h"
 
 #define SMALL_RESPONSE_BYTES 2048u /* A response up to this size is encoded on the stack. */
 
@@ -106,6 +105,14 @@ bool call_write(struct call *call, const ProtobufCMessage *response)
         return false;
     send_message(call->stream, response, false);
     return grpc_call_is_open(call->stream);
+}
+
+bool call_write_parts(struct call *call, grpc_encode_fn encode, const struct str *parts, size_t count,
+                      size_t bytes)
+{
+    if (call->stream)
+        grpc_call_send_parts(call->stream, encode, parts, count, bytes);
+    return call->stream && grpc_call_is_open(call->stream);
 }
 
 void call_end(struct call *call)

@@ -9,6 +9,7 @@
 
 #include "broker/protocols/grpc/core/arena.h"
 #include "broker/protocols/grpc/core/session.h"
+#include "common/grpc/grpc_server.h"
 
 struct call {
     struct gateway *gateway;
@@ -43,6 +44,9 @@ void call_on_close(struct call *call);
 
 /* Sends one message of a response stream. Returns false if the client will not get it. */
 bool call_write(struct call *call, const ProtobufCMessage *response);
+/* The same for the messages that `encode` makes, perhaps on another thread; see grpc_call_send_parts. */
+bool call_write_parts(struct call *call, grpc_encode_fn encode, const struct str *parts, size_t count,
+                      size_t bytes);
 /* Ends the response with gRPC status 0 now, and marks the call as cancelled without on_cancel. It is still to be
  * finished. A handler that must respond before its bridge request is answered uses this. */
 void call_end(struct call *call);

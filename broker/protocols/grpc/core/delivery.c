@@ -1,4 +1,4 @@
-/* delivery.c - builds a gRPC message from a stored one, whose properties and body may be any bytes; see delivery.h. */
+/* delivery.c - encodes a gRPC message from a stored one, whose properties and body may be any bytes; see delivery.h. */
 #include "broker/protocols/grpc/core/delivery.h"
 
 #include <arpa/inet.h>
@@ -6,11 +6,17 @@
 
 #include "broker/protocols/grpc/core/properties.h"
 #include "broker/protocols/grpc/core/values.h"
+#include "broker/protocols/grpc/core/wire.h"
 #include "common/auth/md5.h"
+#include "common/base/crc.h"
 #include "common/net/addr.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/compress.h"
 #include "common/protocol/lite.h"
+
+#define FIXED_MAX_BYTES 1024u /* A message takes at most so much besides its body and its texts. */
+#define TEXT_GROWTH_MAX (2 * VALUES_GROWTH_MAX) /* A dead letter has its id twice. */
+#define CRC_DIGITS      8u
 
 /* The values of the properties that become system properties. */
 struct known {
@@ -18,113 +24,114 @@ struct known {
     struct str half, delay_level, deliver_ms, delivered_ms, first_topic, dead_topic, dead_id;
 };
 
+/* One message while it is written. */
+struct writer {
+    struct wr out;
+    struct arena arena; /* It has the texts that were not UTF-8. */
+    const struct stored *stored;
+    struct known known;
+};
+
 /* Returns where the value of this property belongs, or NULL. */
 static struct str *known_value(struct known *known, struct str name)
 {
-    const struct {
+#define KNOWN(text, member) {{(text), sizeof(text) - 1}, offsetof(struct known, member)}
+    static const struct {
         struct str name;
-        struct str *value;
+        size_t offset;
     } rows[] = {
-        {STR(PROPERTY_TAG), &known->tag},
-        {STR(PROPERTY_KEYS), &known->keys},
-        {STR(PROP_UNIQ_KEY), &known->id},
-        {STR(PROP_SHARDING_KEY), &known->group},
-        {STR(PROP_LITE_TOPIC), &known->lite_topic},
-        {STR(PROP_PRIORITY), &known->priority},
-        {STR(PROPERTY_TRACE_CONTEXT), &known->trace_context},
-        {STR(PROPERTY_BORN_HOST), &known->born_host},
-        {STR(PROP_HALF), &known->half},
-        {STR(PROP_DELAY), &known->delay_level},
-        {STR(PROPERTY_DELIVER_MS), &known->deliver_ms},
-        {STR(PROP_TIMER_OUT), &known->delivered_ms},
-        {STR(PROP_RETRY_TOPIC), &known->first_topic},
-        {STR("DLQ_ORIGIN_TOPIC"), &known->dead_topic},
-        {STR("DLQ_ORIGIN_MESSAGE_ID"), &known->dead_id},
+        KNOWN(PROP_UNIQ_KEY, id),
+        KNOWN(PROPERTY_TAG, tag),
+        KNOWN(PROPERTY_KEYS, keys),
+        KNOWN(PROPERTY_BORN_HOST, born_host),
+        KNOWN(PROP_SHARDING_KEY, group),
+        KNOWN(PROP_LITE_TOPIC, lite_topic),
+        KNOWN(PROP_PRIORITY, priority),
+        KNOWN(PROPERTY_TRACE_CONTEXT, trace_context),
+        KNOWN(PROP_HALF, half),
+        KNOWN(PROP_DELAY, delay_level),
+        KNOWN(PROPERTY_DELIVER_MS, deliver_ms),
+        KNOWN(PROP_TIMER_OUT, delivered_ms),
+        KNOWN(PROP_RETRY_TOPIC, first_topic),
+        KNOWN("DLQ_ORIGIN_TOPIC", dead_topic),
+        KNOWN("DLQ_ORIGIN_MESSAGE_ID", dead_id),
     };
+#undef KNOWN
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         if (str_eq(name, rows[i].name))
-            return rows[i].value;
+            return (struct str *)((char *)known + rows[i].offset);
     return NULL;
 }
 
-static size_t count_byte(struct str text, char byte)
+static void put_text(struct writer *w, uint32_t field, struct str text)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < text.len; i++)
-        count += text.p[i] == byte;
-    return count;
+    if (text.len > 0)
+        wire_put_bytes(&w->out, field, values_str(values_utf8(&w->arena, text)));
 }
 
-static void add_property(struct arena *arena, Mq__Message *message, struct str name, struct str value)
+/* Writes a message whose fields 1 and 2 are texts. */
+static void put_pair(struct writer *w, uint32_t field, struct str first, struct str second)
 {
-    Mq__Property *property = arena_message(arena, &mq__property__descriptor);
-    property->key = values_utf8(arena, name);
-    property->value = values_utf8(arena, value);
-    message->user_properties[message->n_user_properties++] = property;
+    uint8_t *begin = wire_begin(&w->out, field);
+    put_text(w, 1, first);
+    put_text(w, 2, second);
+    wire_end(&w->out, begin);
 }
 
-/* Fills the message's user properties, with room for one more, and returns the others. */
-static struct known split_properties(struct arena *arena, struct str properties, Mq__Message *message)
+/* Writes the user properties, and notes the others. */
+static void split_properties(struct writer *w)
 {
-    struct known known = {0};
-    message->user_properties =
-        (Mq__Property **)arena_new(arena, count_byte(properties, 2) + 2, sizeof(Mq__Property *));
-    for (struct str name, value; props_next(&properties, &name, &value);) {
-        struct str *slot = known_value(&known, name);
+    for (struct str left = w->stored->properties, name, value; props_next(&left, &name, &value);) {
+        struct str *slot = known_value(&w->known, name);
         if (slot)
             *slot = value;
         else if (!properties_is_reserved(name) && !str_is(name, PROP_DISPATCH))
-            add_property(arena, message, name, value);
+            put_pair(w, 2, name, value);
     }
-    return known;
 }
 
-static void set_keys(struct arena *arena, struct str keys, Mq__SystemProperties *system)
+/* SDKs differ in whether they pad a CRC with zeros, so one that begins with a zero is not used. */
+static void put_digest(struct writer *w, struct str body, bool takes_crc)
 {
-    system->keys = arena_new(arena, count_byte(keys, ' ') + 1, sizeof *system->keys);
-    for (struct str key; keys.len > 0 && message_next_key(&keys, &key);)
-        system->keys[system->n_keys++] = values_utf8(arena, key);
+    char text[2 * MD5_BYTES];
+    uint32_t crc = takes_crc && !w->stored->damaged ? crc32_zlib(body.p, body.len) : 0;
+    bool is_crc = crc >> 4 * (CRC_DIGITS - 1) != 0;
+    if (is_crc) {
+        hex_put(text, crc, CRC_DIGITS);
+    } else {
+        uint8_t hash[MD5_BYTES] = {0}; /* For a corrupt body the digest stays wrong, so that SDKs notice. */
+        if (!w->stored->damaged)
+            md5_of(body.p, body.len, hash);
+        for (size_t i = 0; i < sizeof hash; i++)
+            hex_put(text + 2 * i, hash[i], 2);
+    }
+    uint8_t *begin = wire_begin(&w->out, 4);
+    wire_put_number(&w->out, 1, is_crc ? MQ__DIGEST_TYPE__CRC32 : MQ__DIGEST_TYPE__MD5);
+    wire_put_bytes(&w->out, 2, (struct str){text, is_crc ? CRC_DIGITS : sizeof text});
+    wire_end(&w->out, begin);
 }
 
-static void set_body(struct arena *arena, const struct stored *stored, Mq__Message *message)
+/* Writes the address, with its port unless that is 0. For IPv4, inet_ntop would cost more than the whole message. */
+static void put_host(struct wr *out, uint32_t field, const uint8_t *ip, uint32_t ip_len, uint32_t port)
 {
-    Mq__SystemProperties *system = message->system_properties;
-    struct str body = stored->body;
-    system->body_encoding = MQ__ENCODING__IDENTITY;
-    if (stored->sys_flag & SYS_COMPRESSED) {
-        struct buf *plain;
-        int rc = body_inflate(stored->sys_flag, body.p, body.len, DELIVERY_BODY_MAX, &plain);
-        if (rc == 0) {
-            body = (struct str){arena_copy(arena, buf_str(plain)), plain->len};
-            buf_unref(plain);
-        } else if (rc == ERR_TOO_LARGE) {
-            system->body_encoding = MQ__ENCODING__GZIP;
-        } else {
-            add_property(arena, message, STR(DELIVERY_RAW_BODY), STR("true"));
+    char text[ADDR_TEXT_MAX + I64_TEXT_MAX];
+    size_t len = 0;
+    if (ip && ip_len == sizeof(struct in6_addr)) {
+        char host[INET6_ADDRSTRLEN] = "";
+        (void)inet_ntop(AF_INET6, ip, host, sizeof host);
+        len = (size_t)snprintf(text, sizeof text, port != 0 ? "[%s]" : "%s", host);
+    } else if (ip) {
+        for (size_t i = 0; i < sizeof(struct in_addr); i++) {
+            len += i64_text(ip[i], text + len);
+            text[len++] = '.';
         }
+        len--;
     }
-    message->body = (ProtobufCBinaryData){body.len, (uint8_t *)body.p};
-
-    uint8_t hash[MD5_BYTES] = {0}; /* For a corrupt body the digest stays wrong, so that SDKs notice. */
-    if (!stored->damaged)
-        md5_of(body.p, body.len, hash);
-    system->body_digest = arena_message(arena, &mq__digest__descriptor);
-    system->body_digest->type = MQ__DIGEST_TYPE__MD5;
-    system->body_digest->checksum = arena_new(arena, 2 * sizeof hash + 1, 1);
-    for (size_t i = 0; i < sizeof hash; i++)
-        hex_put(system->body_digest->checksum + 2 * i, hash[i], 2);
-}
-
-/* Returns the address, with its port unless that is 0. */
-static char *host_text(struct arena *arena, const uint8_t *ip, uint32_t ip_len, uint32_t port)
-{
-    char host[INET6_ADDRSTRLEN] = "", text[ADDR_TEXT_MAX];
-    if (ip)
-        (void)inet_ntop(ip_len == sizeof(struct in6_addr) ? AF_INET6 : AF_INET, ip, host, sizeof host);
-    if (port == 0)
-        return arena_copy(arena, str_of(host));
-    addr_join(host, (uint16_t)port, text, sizeof text);
-    return arena_copy(arena, str_of(text));
+    if (port != 0) {
+        text[len++] = ':';
+        len += i64_text((uint16_t)port, text + len);
+    }
+    wire_put_bytes(out, field, (struct str){text, len});
 }
 
 static Mq__MessageType type_of(const struct known *known)
@@ -142,62 +149,92 @@ static Mq__MessageType type_of(const struct known *known)
     return known->lite_topic.len > 0 ? MQ__MESSAGE_TYPE__LITE : MQ__MESSAGE_TYPE__NORMAL;
 }
 
-/* Fills what only some messages have. */
-static void set_optional(struct arena *arena, const struct stored *stored, const struct known *known,
-                         Mq__SystemProperties *system)
+/* Writes the system properties that only some messages have. */
+static void put_optional(struct writer *w)
 {
+    const struct known *known = &w->known;
+    put_text(w, 1, known->tag);
+    for (struct str keys = known->keys, key; message_next_key(&keys, &key);)
+        put_text(w, 2, key);
     int64_t number;
     if (str_to_i64(known->deliver_ms, &number) || str_to_i64(known->delivered_ms, &number))
-        system->delivery_timestamp = values_timestamp(arena, number);
-    if (str_to_i64(known->priority, &number) && number >= 0 && number <= INT32_MAX) {
-        system->has_priority_case = MQ__SYSTEM_PROPERTIES__HAS_PRIORITY_PRIORITY;
-        system->priority = (int32_t)number;
-    }
+        values_put_timestamp(&w->out, 11, number);
+    put_text(w, 17, known->group);
+    put_text(w, 18, known->trace_context);
     struct str origin = known->dead_topic.len > 0 ? known->dead_topic : known->first_topic;
-    if (origin.len > 0 && str_starts(stored->topic, DLQ_PREFIX)) {
-        system->dead_letter_queue = arena_message(arena, &mq__dead_letter_queue__descriptor);
-        system->dead_letter_queue->topic = values_string(arena, origin);
-        system->dead_letter_queue->message_id =
-            values_string(arena, known->dead_id.len > 0 ? known->dead_id : known->id);
-    }
+    if (origin.len > 0 && str_starts(w->stored->topic, DLQ_PREFIX))
+        put_pair(w, 20, origin, known->dead_id.len > 0 ? known->dead_id : known->id);
+    put_text(w, 21, known->lite_topic);
+    if (str_to_i64(known->priority, &number) && number >= 0 && number <= INT32_MAX)
+        wire_put_present(&w->out, 22, number);
 }
 
-Mq__Message *delivery_convert(struct arena *arena, const struct stored *stored, Mq__Resource *topic)
+static void put_system_properties(struct writer *w, const struct delivery *delivery)
 {
-    Mq__Message *message = arena_message(arena, &mq__message__descriptor);
-    Mq__SystemProperties *system = arena_message(arena, &mq__system_properties__descriptor);
-    message->system_properties = system;
-    message->topic = topic;
-    if (!topic) {
-        message->topic = arena_message(arena, &mq__resource__descriptor);
-        message->topic->name = values_string(arena, stored->topic);
-    }
-    struct known known = split_properties(arena, stored->properties, message);
-    if (known.id.len == 0 && stored->store_ip) {
-        char *id = arena_new(arena, OFFSET_ID_MAX + 1, 1);
+    const struct stored *stored = w->stored;
+    struct wr *out = &w->out;
+    if (w->known.id.len == 0 && stored->store_ip) {
+        char *id = arena_new(&w->arena, OFFSET_ID_MAX + 1, 1);
         offset_id_format(stored->store_ip, stored->store_ip_len, stored->store_port,
                          (uint64_t)stored->physical_offset, id);
-        known.id = str_of(id);
+        w->known.id = str_of(id);
     }
-    if (known.born_host.len == 0)
-        known.born_host = str_of(host_text(arena, stored->born_ip, stored->born_ip_len, 0));
-    system->message_id = values_utf8(arena, known.id);
-    system->message_type = type_of(&known);
-    system->tag = values_utf8(arena, known.tag);
-    system->message_group = values_utf8(arena, known.group);
-    system->lite_topic = values_utf8(arena, known.lite_topic);
-    system->trace_context = values_utf8(arena, known.trace_context);
-    system->born_host = values_utf8(arena, known.born_host);
-    system->born_timestamp = values_timestamp(arena, stored->born_ms);
-    system->store_host = host_text(arena, stored->store_ip, stored->store_ip_len, stored->store_port);
-    system->store_timestamp = values_timestamp(arena, stored->store_ms);
-    system->queue_id = stored->queue_id;
-    system->has_queue_offset_case = MQ__SYSTEM_PROPERTIES__HAS_QUEUE_OFFSET_QUEUE_OFFSET;
-    system->queue_offset = stored->queue_offset;
-    system->delivery_attempt =
-        stored->reconsume_times > 0 && stored->reconsume_times < INT32_MAX ? stored->reconsume_times + 1 : 1;
-    set_keys(arena, known.keys, system);
-    set_optional(arena, stored, &known, system);
-    set_body(arena, stored, message);
-    return message;
+    uint8_t *begin = wire_begin(out, 3);
+    put_text(w, 3, w->known.id);
+    put_digest(w, delivery->body, delivery->takes_crc);
+    wire_put_number(out, 5,
+                    delivery->inflate_rc == ERR_TOO_LARGE ? MQ__ENCODING__GZIP : MQ__ENCODING__IDENTITY);
+    wire_put_number(out, 6, type_of(&w->known));
+    values_put_timestamp(out, 7, stored->born_ms);
+    if (w->known.born_host.len > 0)
+        put_text(w, 8, w->known.born_host);
+    else
+        put_host(out, 8, stored->born_ip, stored->born_ip_len, 0);
+    values_put_timestamp(out, 9, stored->store_ms);
+    put_host(out, 10, stored->store_ip, stored->store_ip_len, stored->store_port);
+    wire_put_bytes(out, 12, delivery->receipt_handle);
+    wire_put_number(out, 13, stored->queue_id);
+    wire_put_present(out, 14, stored->queue_offset);
+    int32_t earlier = stored->reconsume_times;
+    wire_put_number(out, 16, earlier > 0 && earlier < INT32_MAX ? earlier + 1 : 1);
+    put_optional(w);
+    wire_end(out, begin);
+}
+
+void delivery_write(struct bld *out, const struct stored *stored, const struct delivery *delivery)
+{
+    size_t text_bytes = stored->properties.len + delivery->topic_namespace.len + delivery->topic.len;
+    size_t max_bytes =
+        FIXED_MAX_BYTES + delivery->body.len + delivery->receipt_handle.len + TEXT_GROWTH_MAX * text_bytes;
+    uint8_t *room = bld_room(out, max_bytes);
+    ENSURE(room);
+    struct writer w = {.out = wr_of(room, max_bytes), .stored = stored};
+    uint8_t *begin = wire_begin(&w.out, 2);
+    put_pair(&w, 1, delivery->topic_namespace, delivery->topic);
+    split_properties(&w);
+    if (delivery->inflate_rc != 0 && delivery->inflate_rc != ERR_TOO_LARGE)
+        put_pair(&w, 2, STR(DELIVERY_RAW_BODY), STR("true"));
+    put_system_properties(&w, delivery);
+    wire_put_bytes(&w.out, 4, delivery->body);
+    wire_end(&w.out, begin);
+    ENSURE(!w.out.full);
+    out->b->len -= (uint32_t)(w.out.end - w.out.p);
+    arena_release(&w.arena);
+}
+
+Mq__Message *delivery_convert(struct arena *arena, const struct stored *stored)
+{
+    struct delivery delivery = {.topic = stored->topic};
+    struct buf *plain = NULL;
+    if (stored->sys_flag & SYS_COMPRESSED)
+        delivery.inflate_rc =
+            body_inflate(stored->sys_flag, stored->body.p, stored->body.len, DELIVERY_BODY_MAX, &plain);
+    delivery.body = plain ? buf_str(plain) : stored->body;
+    struct bld encoded = bld_of(DELIVERY_ENCODED_MAX);
+    delivery_write(&encoded, stored, &delivery);
+    const Mq__ReceiveMessageResponse *response = (const Mq__ReceiveMessageResponse *)arena_unpack(
+        arena, &mq__receive_message_response__descriptor, buf_str(encoded.b));
+    bld_drop(&encoded);
+    buf_unref(plain);
+    return response ? response->message : NULL;
 }

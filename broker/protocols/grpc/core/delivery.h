@@ -1,19 +1,30 @@
-/* delivery.h - converts a stored message into the form in which gRPC clients get it. Pure functions. */
+/* delivery.h - encodes a stored message in the form in which gRPC clients get it. Pure functions. */
 #ifndef BROKER_GRPC_CORE_DELIVERY_H
 #define BROKER_GRPC_CORE_DELIVERY_H
 
 #include "broker/protocols/grpc/core/arena.h"
+#include "common/base/buf.h"
 #include "common/protocol/message.h"
 #include "proto/messaging.pb-c.h"
 
 /* This limits a decompressed body. A larger one stays as it is stored, labelled as compressed. A corrupt one is
  * labelled as plain, because some SDKs would drop its whole batch, and gets the user property DELIVERY_RAW_BODY. */
-#define DELIVERY_BODY_MAX (16u * 1024 * 1024)
-#define DELIVERY_RAW_BODY "lmqRawBody"
+#define DELIVERY_BODY_MAX    (16u * 1024 * 1024)
+#define DELIVERY_RAW_BODY    "lmqRawBody"
+#define DELIVERY_ENCODED_MAX (1u << 30) /* A builder with this limit holds whatever a connection takes. */
 
-/* Returns the message, which lies in the arena and points into the bytes of `stored`. Its topic is `topic`, or the
- * stored one if that is NULL. delivery_attempt is reconsume_times + 1; the caller adds the receipt handle. The arena
- * may grow by DELIVERY_BODY_MAX, so use a new one for each message of a batch. */
-Mq__Message *delivery_convert(struct arena *arena, const struct stored *stored, Mq__Resource *topic);
+/* What a client gets besides the stored message. */
+struct delivery {
+    struct str topic_namespace, topic, receipt_handle;
+    struct str body; /* It is inflated if that was needed and possible. */
+    int inflate_rc;  /* It is 0, or the error of body_inflate. */
+    bool takes_crc;  /* The client accepts a CRC-32 of eight hexadecimal digits as the digest. */
+};
+
+/* Appends a ReceiveMessageResponse with the message. Its delivery_attempt is reconsume_times + 1. Any thread. */
+void delivery_write(struct bld *out, const struct stored *stored, const struct delivery *delivery);
+/* Returns the message decoded, in the arena, with its stored topic, an MD5 digest and no receipt handle. Returns NULL
+ * as arena_unpack does, which takes more properties than a message may have. */
+Mq__Message *delivery_convert(struct arena *arena, const struct stored *stored);
 
 #endif

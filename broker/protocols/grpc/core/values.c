@@ -1,6 +1,7 @@
 /* values.c - converts times and texts; see values.h. */
 #include "broker/protocols/grpc/core/values.h"
 
+#include "broker/protocols/grpc/core/wire.h"
 #include "common/base/jsonstr.h"
 
 #define SECONDS_MAX  253402300799 /* This is the end of the year 9999, the last valid Timestamp. */
@@ -45,6 +46,15 @@ Mq__Timestamp *values_timestamp(struct arena *arena, int64_t ms)
     timestamp->seconds = ms / 1000;
     timestamp->nanos = (int32_t)(ms % 1000) * NANOS_PER_MS;
     return timestamp;
+}
+
+void values_put_timestamp(struct wr *out, uint32_t field, int64_t ms)
+{
+    ms = clamp(ms, 0, SECONDS_MAX * 1000);
+    uint8_t *begin = wire_begin(out, field);
+    wire_put_number(out, 1, ms / 1000);
+    wire_put_number(out, 2, ms % 1000 * NANOS_PER_MS);
+    wire_end(out, begin);
 }
 
 bool values_is_utf8(struct str text)

@@ -138,7 +138,8 @@ START_TEST(test_the_backlog_counts_each_waiting_message_once)
     RUN_UNTIL(client, service.messages == 1);
     grpc_call_send(service.call, message, sizeof message);
     grpc_call_send(service.call, message, sizeof message);
-    ck_assert_uint_eq(service.call->connection->queued_bytes, threads ? 2 * sizeof message : 0);
+    ck_assert_uint_eq(service.call->connection->queued_bytes,
+                      threads ? 2 * (GRPC_PREFIX_BYTES + sizeof message) : 0);
     RUN_UNTIL(client, grpc_call_backlog(service.call) == 2 * framed);
     ck_assert_uint_eq(service.call->connection->queued_bytes, 0);
 
@@ -291,6 +292,32 @@ START_TEST(test_a_long_status_text_is_cut_between_characters)
 }
 END_TEST
 
+static struct buf *frame_each(const struct str *parts, size_t count)
+{
+    struct bld out = bld_of(100);
+    for (size_t i = 0; i < count; i++) {
+        grpc_put_prefix(bld_room(&out, GRPC_PREFIX_BYTES), (uint32_t)parts[i].len);
+        bld_str(&out, parts[i]);
+    }
+    return bld_take(&out);
+}
+
+START_TEST(test_parts_are_encoded_in_order_unless_their_estimate_exceeds_a_limit)
+{
+    const struct str parts[] = {STR("ab"), STR(""), STR("c")};
+    const struct str expected = _i == 0 ? STR("\0\0\0\0\2ab\0\0\0\0\0\0\0\0\0\1c\0\0\0\0\1z") : STR("");
+    start();
+    uint32_t stream = start_call(client, "/hold", NULL, NULL);
+    write_frame(client, NGHTTP2_DATA, NGHTTP2_FLAG_END_STREAM, stream, "\0\0\0\0\0", 5);
+    RUN_UNTIL(client, service.messages == 1);
+    grpc_call_send_parts(service.call, frame_each, parts, 3, _i == 0 ? 18 : 65u << 20);
+    grpc_call_respond(service.call, "z", 1);
+    ck_assert_int_eq(await_status(client, stream), _i == 0 ? GRPC_OK : GRPC_RESOURCE_EXHAUSTED);
+    ck_assert(str_eq(buf_str(response_of(client, stream)->data.b), expected));
+    finish();
+}
+END_TEST
+
 static void add_tests(TCase *tc)
 {
     tcase_add_test(tc, test_a_message_may_be_split_at_any_byte);
@@ -303,6 +330,7 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_the_backlog_counts_each_waiting_message_once);
     tcase_add_test(tc, test_no_message_arrives_after_the_handler_has_finished);
     tcase_add_test(tc, test_a_response_obeys_flow_control);
+    tcase_add_loop_test(tc, test_parts_are_encoded_in_order_unless_their_estimate_exceeds_a_limit, 0, 2);
     tcase_add_test(tc, test_both_sides_of_the_message_limit);
     tcase_add_test(tc, test_both_sides_of_the_metadata_limit);
     tcase_add_test(tc, test_timeouts_have_units_and_round_up);

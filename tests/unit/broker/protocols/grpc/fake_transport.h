@@ -241,6 +241,19 @@ void grpc_call_send(struct grpc_call *call, const void *message, size_t len)
         call->responses[call->count++] = (struct str){arena_copy(&memory, (struct str){message, len}), len};
 }
 
+void grpc_call_send_parts(struct grpc_call *call, grpc_encode_fn encode, const struct str *parts,
+                          size_t count, size_t bytes)
+{
+    (void)bytes;
+    struct buf *framed = encode(parts, count);
+    for (struct rd left = rd_of(framed->data, framed->len); rd_left(&left) > 0;) {
+        ENSURE(rd_u8(&left) == 0);
+        struct str message = rd_str(&left, rd_be32(&left));
+        grpc_call_send(call, message.p, message.len);
+    }
+    buf_unref(framed);
+}
+
 void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const char *text)
 {
     (void)text;

@@ -17,8 +17,7 @@ static const Mq__Message *delivered(const char *topic, const char *properties)
     char *text = quoted("%s", properties);
     for (char *at = text; (at = strpbrk(at, "=;"));)
         *at = *at == '=' ? '\1' : '\2';
-    return delivery_convert(&memory, &(struct stored){.topic = str_of(topic), .properties = str_of(text)},
-                            NULL);
+    return delivery_convert(&memory, &(struct stored){.topic = str_of(topic), .properties = str_of(text)});
 }
 
 static const Mq__SystemProperties *system_of(const char *properties)
@@ -41,7 +40,7 @@ START_TEST(test_a_delivered_message_says_where_and_when_it_was_stored)
                             .store_ip = v4,
                             .store_ip_len = 4,
                             .store_port = 10911};
-    const Mq__Message *message = delivery_convert(&memory, &stored, NULL);
+    const Mq__Message *message = delivery_convert(&memory, &stored);
     const Mq__SystemProperties *system = message->system_properties;
     ck_assert_str_eq(message->topic->name, "T");
     expect_bytes(system->message_id, "C000020100002A9F00000000000004D2");
@@ -53,7 +52,7 @@ START_TEST(test_a_delivered_message_says_where_and_when_it_was_stored)
     ck_assert(system->body_digest->type == MQ__DIGEST_TYPE__MD5 && system->n_keys == 0);
 
     stored.properties = STR("UNIQ_KEY\1id\2__BORNHOST\1laptop\2__SHARDINGKEY\1key\2__LITE_TOPIC\1chat\2");
-    system = delivery_convert(&memory, &stored, NULL)->system_properties;
+    system = delivery_convert(&memory, &stored)->system_properties;
     expect_bytes(system->message_id, "id");
     expect_bytes(system->born_host, "laptop");
     expect_bytes(system->message_group, "key");
@@ -62,7 +61,7 @@ START_TEST(test_a_delivered_message_says_where_and_when_it_was_stored)
     const int32_t attempts[][2] = {{-5, 1}, {0, 1}, {1, 2}, {INT32_MAX - 1, INT32_MAX}, {INT32_MAX, 1}};
     for (size_t i = 0; i < COUNT(attempts); i++) {
         stored.reconsume_times = attempts[i][0];
-        ck_assert_int_eq(delivery_convert(&memory, &stored, NULL)->system_properties->delivery_attempt,
+        ck_assert_int_eq(delivery_convert(&memory, &stored)->system_properties->delivery_attempt,
                          attempts[i][1]);
     }
 }
@@ -118,6 +117,23 @@ START_TEST(test_any_number_of_keys_and_properties_is_delivered)
         keys = quoted("%s k%zu", keys, count);
         properties = quoted("%sp=v;", properties);
     }
+}
+END_TEST
+
+START_TEST(test_the_properties_that_grow_most_are_delivered)
+{
+    static char text[MESSAGE_PROPERTIES_MAX];
+    const struct stored stored = {.topic = STR("%DLQ%g"), .properties = {text, sizeof text}};
+    for (size_t i = 0; i < sizeof text; i++)
+        text[i] = "\xFF\1\xFF\2"[i % 4];
+    ck_assert_uint_eq(delivery_convert(&memory, &stored)->n_user_properties, (sizeof text + 1) / 4);
+
+    const struct str head = STR("RETRY_TOPIC\1T\2UNIQ_KEY\1");
+    memset(text, 0xFF, sizeof text);
+    memcpy(text, head.p, head.len);
+    const Mq__SystemProperties *system = delivery_convert(&memory, &stored)->system_properties;
+    ck_assert_uint_eq(system->message_id.len, 3 * (sizeof text - head.len));
+    ck_assert_uint_eq(strlen(system->dead_letter_queue->message_id), system->message_id.len);
 }
 END_TEST
 
@@ -353,6 +369,7 @@ int main(void)
     tcase_add_test(tc, test_the_stored_properties_give_the_type_the_delivery_time_and_the_priority);
     tcase_add_test(tc, test_only_a_message_of_a_dead_letter_queue_names_its_origin);
     tcase_add_test(tc, test_any_number_of_keys_and_properties_is_delivered);
+    tcase_add_test(tc, test_the_properties_that_grow_most_are_delivered);
     tcase_add_test(tc, test_each_invalid_byte_of_a_text_is_replaced_and_each_character_kept);
     tcase_add_test(tc, test_times_stay_within_the_years_that_protobuf_allows);
     tcase_add_test(tc, test_control_characters_end_where_unicode_says);

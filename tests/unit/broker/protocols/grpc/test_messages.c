@@ -175,7 +175,7 @@ START_TEST(test_what_is_sent_is_delivered)
                                   .properties = submission.properties,
                                   .body = submission.body,
                                   .reconsume_times = 2};
-    const Mq__Message *got = delivery_convert(&arena, &stored, NULL);
+    const Mq__Message *got = delivery_convert(&arena, &stored);
     const Mq__SystemProperties *system = got->system_properties;
     ck_assert_uint_eq(got->n_user_properties, 1);
     ck_assert_str_eq(string(got->user_properties[0]->value), "gr\xC3\xBCn");
@@ -197,7 +197,7 @@ START_TEST(test_a_dead_letter_of_a_remoting_producer_is_delivered_as_utf8)
             STR("UNIQ_KEY\1id\2TAGS\1r\xFFz\2RETRY_TOPIC\1orders\2DELAY\1-1\2WAIT\1true\2own\1\xC3"),
         .body = STR("hello"),
         .damaged = true};
-    const Mq__Message *got = delivery_convert(&arena, &stored, NULL);
+    const Mq__Message *got = delivery_convert(&arena, &stored);
     const Mq__SystemProperties *system = got->system_properties;
     ck_assert_str_eq(string(system->tag), "r\xEF\xBF\xBDz");
     ck_assert_uint_eq(got->n_user_properties, 1);
@@ -214,12 +214,12 @@ START_TEST(test_stored_bodies_are_decompressed_within_a_limit)
     const char *const methods[] = {"ZLIB", "LZ4", "ZSTD"};
     for (size_t i = 0; i < sizeof methods / sizeof methods[0]; i++) {
         struct stored stored = compressed(methods[i], 5000);
-        const Mq__Message *got = delivery_convert(&arena, &stored, NULL);
+        const Mq__Message *got = delivery_convert(&arena, &stored);
         ck_assert(str_eq(values_str(got->body), values_str(letters(5000))));
         ck_assert_int_eq(got->system_properties->body_encoding, MQ__ENCODING__IDENTITY);
     }
     struct stored stored = compressed("LZ4", DELIVERY_BODY_MAX + 1);
-    const Mq__Message *got = delivery_convert(&arena, &stored, NULL);
+    const Mq__Message *got = delivery_convert(&arena, &stored);
     ck_assert(str_eq(values_str(got->body), stored.body));
     ck_assert_int_eq(got->system_properties->body_encoding, MQ__ENCODING__GZIP);
 }

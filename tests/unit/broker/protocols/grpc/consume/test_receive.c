@@ -424,6 +424,23 @@ START_TEST(test_a_full_pop_is_delivered_whole_and_nothing_beyond_it)
 }
 END_TEST
 
+START_TEST(test_the_digest_is_a_crc_only_where_the_sdk_writes_it_alike)
+{
+    static const struct {
+        const char *language, *body, *digest;
+    } rows[] = {{"JAVA", "123456789", "CBF43926"},
+                {"PYTHON", "123456789", "CBF43926"},
+                {"JAVA", "33", "182BE0C5CDCD5072BB1864CDEE4D3D6E"}, /* Its CRC begins with a zero. */
+                {"HTTP", "123456789", "25F9E794323B453885F5181F1B624D0B"},
+                {"PHP", "123456789", "25F9E794323B453885F5181F1B624D0B"}};
+    app.language = rows[_i].language;
+    struct grpc_call *call = deliver("32", 9, {.body = str_of(rows[_i].body)});
+    const Mq__Digest *digest = part(call, 1)->message->system_properties->body_digest;
+    ck_assert_str_eq(digest->checksum, rows[_i].digest);
+    ck_assert_int_eq(digest->type, _i < 2 ? MQ__DIGEST_TYPE__CRC32 : MQ__DIGEST_TYPE__MD5);
+}
+END_TEST
+
 int main(void)
 {
     TCase *tc = gateway_tcase();
@@ -443,5 +460,6 @@ int main(void)
     tcase_add_test(tc, test_a_message_that_no_response_can_carry_becomes_a_dead_letter);
     tcase_add_loop_test(tc, test_a_response_without_memory_is_given_back_until_one_message_fails_twice, 0, 2);
     tcase_add_test(tc, test_a_full_pop_is_delivered_whole_and_nothing_beyond_it);
+    tcase_add_loop_test(tc, test_the_digest_is_a_crc_only_where_the_sdk_writes_it_alike, 0, 5);
     return run_tcase("receive", tc);
 }

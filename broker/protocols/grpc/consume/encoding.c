@@ -1,0 +1,40 @@
+/* encoding.c - turns the parts of a response into its messages; see encoding.h. */
+#include "broker/protocols/grpc/consume/encoding.h"
+
+#include "broker/protocols/grpc/core/delivery.h"
+#include "common/grpc/grpc_wire.h"
+#include "common/protocol/compress.h"
+
+#define SPARE_BYTES \
+    4096u /* delivery_write asks for more room than it uses, which usually is less than this. */
+
+struct buf *encoding_run(const struct str *parts, size_t count)
+{
+    struct encoding_head head;
+    memcpy(&head, parts[PART_HEAD].p, sizeof head);
+    head.handle.broker = parts[PART_BROKER];
+    struct bld out = {buf_new(head.bytes + SPARE_BYTES), DELIVERY_ENCODED_MAX, false};
+    const int *inflate_rc = head.inflate_rcs;
+    for (const struct str *part = parts + PART_MESSAGES; part < parts + count; part += 2, inflate_rc++) {
+        struct rd bytes = rd_of(part->p, part->len);
+        struct stored stored;
+        struct err err;
+        if (stored_next(&bytes, &stored, &err) != 0) /* Its lease expires, like that of a lost response. */
+            continue;
+        char handle[POP_HANDLE_MAX];
+        head.handle.queue_id = head.is_lite ? 0 : (uint32_t)stored.queue_id;
+        head.handle.offset = (uint64_t)stored.queue_offset;
+        bool is_inflated = stored.sys_flag & SYS_COMPRESSED && *inflate_rc == 0;
+        struct delivery delivery = {.topic_namespace = parts[PART_NAMESPACE],
+                                    .topic = parts[PART_TOPIC],
+                                    .receipt_handle = {handle, pop_handle_format(&head.handle, handle)},
+                                    .body = is_inflated ? part[1] : stored.body,
+                                    .inflate_rc = *inflate_rc,
+                                    .takes_crc = head.takes_crc};
+        uint32_t at = out.b->len;
+        ENSURE(bld_room(&out, GRPC_PREFIX_BYTES));
+        delivery_write(&out, &stored, &delivery);
+        grpc_put_prefix(out.b->data + at, out.b->len - at - GRPC_PREFIX_BYTES);
+    }
+    return bld_take(&out);
+}
