@@ -17,13 +17,13 @@
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 
-/* One request of ack_messages or ack_dead_letter. */
+/* One request of ack_messages, ack_unawaited or ack_dead_letter. */
 struct ack {
     struct pending *request;
     struct pops *pops;
     ack_fn done;
     uint32_t count, undecided_runs;
-    bool starts_over, is_refused;
+    bool may_wait, starts_over, is_refused;
     struct ack_result results[];
 };
 
@@ -192,8 +192,12 @@ static void queue_run(struct ack *ack, const struct pop_batch_ack *acks, uint32_
                               .offset = first->handle.offset,
                               .count = count,
                               .pop_ms = first->handle.pop_time_ms};
-    steps_add(ack->pops->steps, first->group, state_topic(f->state, first->topic)->uid, &step, 1,
-              on_run_decided, run_new(ack, end - count, count));
+    uint32_t topic_uid = state_topic(f->state, first->topic)->uid;
+    struct run *run = run_new(ack, end - count, count);
+    if (ack->may_wait)
+        steps_add_delayed(ack->pops->steps, first->group, topic_uid, &step, on_run_decided, run);
+    else
+        steps_add(ack->pops->steps, first->group, topic_uid, &step, 1, on_run_decided, run);
 }
 
 static bool follows(const struct pop_batch_ack *a, const struct pop_batch_ack *b)
@@ -202,12 +206,13 @@ static bool follows(const struct pop_batch_ack *a, const struct pop_batch_ack *b
            is_same_queue(a, b);
 }
 
-void ack_messages(struct pops *pops, struct request *req, const struct pop_batch_ack *acks, uint32_t count,
-                  ack_fn done)
+static void acknowledge(struct pops *pops, struct request *req, const struct pop_batch_ack *acks,
+                        uint32_t count, ack_fn done, bool may_wait)
 {
     if (!may_begin(req, count * sizeof(struct ack_result)))
         return;
     struct ack *ack = ack_new(pops, req, count, done);
+    ack->may_wait = may_wait;
     struct lookup queue = {0};
     uint32_t run_count = 0;
     for (uint32_t i = 0; i < count; i++) {
@@ -222,6 +227,18 @@ void ack_messages(struct pops *pops, struct request *req, const struct pop_batch
     }
     queue_run(ack, acks, count, run_count);
     end_run(ack);
+}
+
+void ack_messages(struct pops *pops, struct request *req, const struct pop_batch_ack *acks, uint32_t count,
+                  ack_fn done)
+{
+    acknowledge(pops, req, acks, count, done, false);
+}
+
+void ack_unawaited(struct pops *pops, struct request *req, const struct pop_batch_ack *message, ack_fn done)
+{
+    /* The next message of a FIFO key waits for the ack. */
+    acknowledge(pops, req, message, 1, done, !message->handle.fifo);
 }
 
 void ack_dead_letter(struct pops *pops, struct request *req, const struct pop_batch_ack *message, ack_fn done)

@@ -84,6 +84,7 @@ static void propose_copy(struct dead_letter *letter, const struct message *origi
     command.queue_id = letter->end.queue_id;
     command.offset = letter->end.offset;
     command.pop_ms = letter->end.pop_ms;
+    steps_flush(d->pops->steps);            /* An ack that came in time must not be overtaken. */
     front_want_dead_letter_topic(f, topic); /* Its entry is applied first. */
     uint8_t *room;
     struct buf *entry = propose_pack_carrying(f->proposals, &command.base, message_size(&m), &room);

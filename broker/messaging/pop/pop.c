@@ -227,7 +227,7 @@ static void on_turn(void *arg)
         d->is_ready = false;
         serve(d);
     }
-    steps_flush(pops->steps);
+    steps_flush_if_urgent(pops->steps);
     pops->is_scheduled = !TAILQ_EMPTY(&pops->ready);
     if (pops->is_scheduled)
         timer_start(&pops->turn, 0);

@@ -22,7 +22,7 @@ struct caller {
 struct entry {
     STAILQ_ENTRY(entry) link;
     struct proposal proposal;
-    const struct state *state;
+    struct steps *of;
     struct bld encoded;
     struct batch *batches;
     struct caller *callers;
@@ -33,13 +33,16 @@ struct steps {
     const struct front *f;
     STAILQ_HEAD(, entry) queued;
     struct entry *last; /* It takes further steps. It is NULL while nothing is queued. */
+    uint32_t proposed;  /* So many entries are on their way into the log. */
+    bool is_urgent;     /* A queued step is not delayed, so the timer is due in the next turn. */
     struct timer timer;
 };
 
 static void on_decided(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct entry *entry = ctx;
-    const uint8_t *outcomes = err == 0 && r->code == 0 ? state_lease_outcomes(entry->state) : NULL;
+    const uint8_t *outcomes = err == 0 && r->code == 0 ? state_lease_outcomes(entry->of->f->state) : NULL;
+    entry->of->proposed--;
     (void)e;
     for (uint32_t i = 0; i < entry->caller_count; i++) {
         const struct caller *caller = &entry->callers[i];
@@ -87,12 +90,20 @@ void steps_flush(struct steps *s)
         STAILQ_REMOVE_HEAD(&s->queued, link);
         if (entry == s->last)
             s->last = NULL;
+        s->proposed++;
         if (!s->f->stopped && gate_role(s->f->gate)->serving)
             propose_entry(s->f, entry);
         else
             on_decided(entry, ERR_NOT_LEADER, NULL, NULL);
     }
+    s->is_urgent = false;
     timer_stop(&s->timer);
+}
+
+void steps_flush_if_urgent(struct steps *s)
+{
+    if (s->is_urgent)
+        steps_flush(s);
 }
 
 static void on_timer(void *arg)
@@ -113,10 +124,8 @@ static struct entry *entry_with_room(struct steps *s, uint32_t steps, uint32_t m
     if (s->last && s->last->step_count + steps <= LEASE_STEPS_MAX &&
         s->last->message_count + messages <= LEASE_MESSAGES_MAX)
         return s->last;
-    if (!s->last)
-        timer_start(&s->timer, 0);
     s->last = mem_new(1, sizeof *s->last);
-    s->last->state = s->f->state;
+    s->last->of = s;
     s->last->encoded = bld_of((size_t)LEASE_STEPS_MAX * LEASE_STEP_BYTES);
     STAILQ_INSERT_TAIL(&s->queued, s->last, link);
     return s->last;
@@ -133,8 +142,8 @@ static struct batch *batch_for(struct entry *entry, struct str group, uint32_t t
     return last;
 }
 
-void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *steps,
-               uint32_t count, steps_fn done, void *arg)
+static void enqueue(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *steps,
+                    uint32_t count, steps_fn done, void *arg)
 {
     uint32_t messages = count_messages(steps, count);
     struct entry *entry = entry_with_room(s, count, messages);
@@ -152,6 +161,28 @@ void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const stru
         (struct caller){done, arg, entry->batch_count - 1, entry->step_count};
     entry->step_count += count;
     entry->message_count += messages;
+}
+
+void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *steps,
+               uint32_t count, steps_fn done, void *arg)
+{
+    if (!s->is_urgent)
+        timer_start(&s->timer, 0);
+    s->is_urgent = true;
+    enqueue(s, group, topic_uid, steps, count, done, arg);
+}
+
+void steps_add_delayed(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *step,
+                       steps_fn done, void *arg)
+{
+    bool is_first = STAILQ_EMPTY(&s->queued);
+    if (is_first && s->proposed == 0) {
+        steps_add(s, group, topic_uid, step, 1, done, arg);
+        return;
+    }
+    if (is_first)
+        timer_start(&s->timer, STEPS_DELAY_MS);
+    enqueue(s, group, topic_uid, step, 1, done, arg);
 }
 
 struct steps *steps_new(const struct front *f)

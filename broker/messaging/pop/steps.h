@@ -11,6 +11,7 @@
 
 /* A lease runs from its proposal, but its consumer counts from the response. This covers the usual commit. */
 #define STEPS_GRACE_MS 10u
+#define STEPS_DELAY_MS 10u /* This limits the wait of a delayed step. */
 
 /* What became of the steps of one call. Everything is lent for the callback. */
 struct steps_result {
@@ -30,7 +31,13 @@ void steps_free(struct steps *s);
  * never inside this call. */
 void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *steps,
                uint32_t count, steps_fn done, void *arg);
-/* Proposes the queued steps now instead of in the next turn, or fails them if this replica does not lead. */
+/* The same for a step that nobody waits for. While an earlier entry is undecided, it waits for the next step of
+ * steps_add, but at most STEPS_DELAY_MS. */
+void steps_add_delayed(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *step,
+                       steps_fn done, void *arg);
+/* Proposes the queued steps now, or fails them if this replica does not lead. */
 void steps_flush(struct steps *s);
+/* The same, unless all of them are delayed. */
+void steps_flush_if_urgent(struct steps *s);
 
 #endif

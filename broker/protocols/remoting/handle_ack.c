@@ -4,11 +4,13 @@
 #include "broker/messaging/lite/lite.h"
 #include "broker/messaging/pop/ack.h"
 #include "broker/protocols/remoting/handlers.h"
+#include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/lite.h"
 
-#define BATCH_NODES_MAX (POP_BATCH_ACKS_MAX * 10u + 16u) /* Each element of a batch has nine members. */
+#define BATCH_NODES_MAX   (POP_BATCH_ACKS_MAX * 10u + 16u) /* Each element of a batch has nine members. */
+#define JAVA_HANDLE_WORDS 8
 
 static void refuse(const struct reply_to *to, enum handle_verdict verdict)
 {
@@ -107,6 +109,18 @@ static void note_failure(const struct consume_handlers *handlers, const struct r
                       (uint64_t)remoting_i64_or(cmd, "offset", 0), causes[failure]);
 }
 
+/* Java's push consumer sends an ack for each message, and does not wait for the response. Apache's proxy is written in
+ * Java too, but its clients may wait. Only its handles have a ninth word. */
+static bool is_from_java_consumer(const struct request *req)
+{
+    if (req->reply.library.language != LANG_JAVA)
+        return false;
+    struct str rest = remoting_str(req->cmd, "extraInfo");
+    for (int words = 0; words < JAVA_HANDLE_WORDS; words++)
+        (void)str_cut(&rest, ' ');
+    return rest.len == 0;
+}
+
 void handle_ack(struct request *req)
 {
     const struct consume_handlers *handlers = req->user;
@@ -118,6 +132,8 @@ void handle_ack(struct request *req)
         return;
     if (remoting_bool_or(req->cmd, FIELD_DEAD_LETTER, false))
         ack_dead_letter(handlers->pops, req, &message, answer_ack);
+    else if (is_from_java_consumer(req))
+        ack_unawaited(handlers->pops, req, &message, answer_ack);
     else
         ack_messages(handlers->pops, req, &message, 1, answer_ack);
 }

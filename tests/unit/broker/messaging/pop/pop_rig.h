@@ -112,6 +112,7 @@ static inline void ask_with_handle(int32_t opaque, int32_t code, struct pop_hand
 static inline void ack(int32_t answer, struct pop_handle handle)
 {
     ask_with_handle(SCRATCH, ACK_MESSAGE, handle, "0", "none");
+    rig_settle_until(rig_answered(SCRATCH));
     rig_settle();
     rig_expect(SCRATCH, answer);
 }

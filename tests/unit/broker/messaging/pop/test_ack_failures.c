@@ -347,6 +347,66 @@ START_TEST(an_entry_is_filled_up_to_its_limits)
 }
 END_TEST
 
+/* Pops "a" and "b", and leaves the entry of a's ack undecided. Returns the handle of "b". */
+static struct pop_handle begin_with_undecided_ack(void)
+{
+    put_each("abc", "");
+    pops("a b", "2", PLAIN);
+    ask_with_handle(HELD, ACK_MESSAGE, handle_of(POPPED, 0), "0", "none");
+    rig_until(rig.pending_count > 0);
+    return handle_of(POPPED, 1);
+}
+
+START_TEST(an_ack_of_javas_consumer_shares_the_entry_of_the_next_pop_or_goes_in_time)
+{
+    ask_with_handle(HELD + 1, ACK_MESSAGE, begin_with_undecided_ack(), "0", "none");
+    rig_settle();
+    pass_ms(STEPS_DELAY_MS - 1);
+    ck_assert(rig_answered(HELD) && !rig_answered(HELD + 1) && committed(0) == 1);
+    if (_i == 0) {
+        pass_ms(1);
+    } else {
+        ask_pop(HELD + 2, "1", PLAIN);
+        rig_until(rig.pending_count > 0);
+        ck_assert_uint_eq(rig_commit(), 1);
+        expect_messages(HELD + 2, "c");
+    }
+    rig_expect(HELD + 1, RC_SUCCESS);
+    ck_assert_uint_eq(committed(0), 2);
+}
+END_TEST
+
+START_TEST(an_ack_that_somebody_may_wait_for_is_not_delayed)
+{
+    struct pop_handle handle = begin_with_undecided_ack();
+    char text[POP_HANDLE_MAX];
+    handle.fifo = _i == 0;
+    rig.language = _i == 1 ? LANG_OTHER : LANG_JAVA;
+    pop_handle_format(&handle, text);
+    rig_ask(HELD + 1, ACK_MESSAGE, "consumerGroup", "g", "topic", "T", "queueId", "0", "offset", "1",
+            "extraInfo", formatted("%s%s", text, _i == 2 ? " 4711" : ""));
+    rig_settle();
+    rig_expect(HELD + 1, RC_SUCCESS);
+}
+END_TEST
+
+START_TEST(a_dead_letter_does_not_overtake_a_delayed_ack)
+{
+    put_each("ab", "");
+    pops("a b", "2", "invisibleTime", "1000", FIELD_MAX_ATTEMPTS, "1");
+    pass_ms(1000 + STEPS_GRACE_MS - 1);
+    ask_with_handle(HELD, ACK_MESSAGE, handle_of(POPPED, 0), "0", "none");
+    rig_until(rig.pending_count > 0);
+    ask_with_handle(HELD + 1, ACK_MESSAGE, handle_of(POPPED, 1), "0", "none");
+    rig_settle();
+    pass_ms(2);
+    pops("", "1", FIELD_MAX_ATTEMPTS, "1");
+    pass_ms(STEPS_DELAY_MS);
+    rig_expect(HELD + 1, RC_SUCCESS);
+    ck_assert_uint_eq(rig_end_of("%DLQ%g", 0), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pop/ack_failures");
@@ -369,5 +429,8 @@ int main(void)
     tcase_add_test(tc, a_deleted_message_leaves_no_dead_letter);
     tcase_add_test(tc, only_64_dead_letters_are_under_way_and_the_others_follow);
     tcase_add_loop_test(tc, an_entry_is_filled_up_to_its_limits, 0, 6);
+    tcase_add_loop_test(tc, an_ack_of_javas_consumer_shares_the_entry_of_the_next_pop_or_goes_in_time, 0, 2);
+    tcase_add_loop_test(tc, an_ack_that_somebody_may_wait_for_is_not_delayed, 0, 3);
+    tcase_add_test(tc, a_dead_letter_does_not_overtake_a_delayed_ack);
     return rig_main(suite);
 }
