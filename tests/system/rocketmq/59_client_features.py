@@ -14,7 +14,7 @@ from spooled_cluster import Cluster, route
 
 SEND_V1, SET_CONFIG, SEARCH, LEAVE, SEND_BACK, MEMBERS, REBALANCE, LOCK, UNLOCK = 10, 25, 29, 35, 36, 38, 40, 41, 42
 CREATE_GROUP, CONNECTIONS, NEW_OFFSETS, RESET, RUNNING_INFO, ASSIGNMENT = 200, 203, 220, 222, 307, 400
-QUERY, REPLY_V1, REPLY, PUSH_REPLY = 12, 324, 325, 326
+QUERY, REPLY_V1, REPLY, PUSH_REPLY, SET_MODE = 12, 324, 325, 326, 401
 SYSTEM_ERROR, BUSY, ILLEGAL, MOVED, NO_OFFSET, NO_GROUP, INVALID = 1, 2, 13, 21, 22, 26, 29
 LONG_NAMES = {"a": "producerGroup", "b": "topic", "c": "defaultTopic", "d": "defaultTopicQueueNums", "e": "queueId"}
 LONG_NAMES |= {"f": "sysFlag", "g": "bornTimestamp", "h": "flag", "i": "properties", "m": "batch"}
@@ -114,13 +114,13 @@ def assignment(root):
     for member, name in zip(members, names * 2, strict=True):
         member.heartbeat(name, consumers=["g"])
 
-    def queues(name, asked=members[0], **more):
+    def queues(name, asked=members[0], mode="PULL", **more):
         question = {"topic": "T", "consumerGroup": "g", "clientId": name, "strategyName": "AVG", "messageModel": "CLUSTERING"}
         header, body = asked.ask(ASSIGNMENT, None, json.dumps(question | more).encode())
         if header["code"] != 0:
             return header["code"]
         rows = json.loads(body).get("messageQueueAssignments")
-        assert rows is None or all(row["mode"] == "PULL" and row["messageQueue"]["topic"] == "T" for row in rows)
+        assert rows is None or all(row["mode"] == mode and row["messageQueue"]["topic"] == "T" for row in rows)
         return rows and " ".join(f"{row['messageQueue']['brokerName']}{row['messageQueue']['queueId']}" for row in rows)
 
     for asked in (members[0], members[-1]):
@@ -134,6 +134,15 @@ def assignment(root):
     until(lambda: set(route(cluster.leader("a"), "T")) == {"a", "b"}, "group a has learned of group b")
     cluster.namesrv.kill()
     until(lambda: queues("c2") == "b2", "the brokers answer in the nameserver's place")
+
+    def configure(code, **body):
+        return members[0].ask(code, None, json.dumps(body).encode())[0]["code"]
+
+    assert configure(SET_MODE, topic="T", consumerGroup="g", mode="POP") == 0
+    assert queues("c2", mode="POP") == "b-1"
+    assert configure(CREATE_GROUP, groupName="g", attributes={"+pop.concurrency": "17"}) != 0
+    assert configure(CREATE_GROUP, groupName="g", attributes={"+pop.concurrency": "3"}) == 0
+    assert queues("c2", mode="POP") == "b-1 b-2 b-3"
 
 
 def long_client_ids(root):
