@@ -10,7 +10,7 @@
 struct object_listing;
 
 struct object_backend {
-    int (*put)(struct object_store *s, const char *name, struct str data, struct err *err);
+    int (*put)(struct object_store *s, const char *name, struct str data, bool is_read_back, struct err *err);
     int (*read)(struct object_store *s, const char *name, uint64_t offset, uint32_t len, struct buf **out,
                 struct err *err);
     int (*get)(struct object_store *s, const char *name, uint32_t max_bytes, struct buf **out,

@@ -222,8 +222,10 @@ static int move_into_place(struct object_store *s, int root, const char *tempora
     return rc;
 }
 
-static int directory_put(struct object_store *s, const char *name, struct str data, struct err *err)
+static int directory_put(struct object_store *s, const char *name, struct str data, bool is_read_back,
+                         struct err *err)
 {
+    (void)is_read_back;
     int root = begin_request(s, OBJECT_PUT, err);
     if (root < 0)
         return root;

@@ -67,13 +67,30 @@ static int finish_call(int rc, const char *verb, const char *name, const struct 
     return err_set(err, rc, "cannot %s %s%s: %s", verb, hidden ? "..." : "", name + hidden, cause->text);
 }
 
-int object_store_put(struct object_store *s, const char *name, struct str data, struct err *err)
+static int put(struct object_store *s, const char *name, struct str data, bool is_read_back, struct err *err)
 {
     struct err cause;
     int rc = check_call(s, name, &cause);
     if (rc == 0)
-        rc = s->backend->put(s, name, data.len ? data : STR(""), &cause);
+        rc = s->backend->put(s, name, data.len ? data : STR(""), is_read_back, &cause);
     return finish_call(rc, "write", name, &cause, err);
+}
+
+int object_store_put(struct object_store *s, const char *name, struct str data, struct err *err)
+{
+    return put(s, name, data, false, err);
+}
+
+int object_store_put_verified(struct object_store *s, const char *name, struct str data,
+                              enum read_style style, struct err *err)
+{
+    int rc = put(s, name, data, true, err);
+    if (rc != 0)
+        return rc;
+    rc = object_store_compare(s, name, data, style, err);
+    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED || rc == ERR_TOO_LARGE)
+        rc = err_set(err, ERR_IO, "the store does not return what it has just acknowledged: %s", name);
+    return rc;
 }
 
 int object_store_read(struct object_store *s, const char *name, uint64_t offset, uint32_t len,

@@ -34,6 +34,10 @@ struct object_store_stats *object_store_stats(struct object_store *s);
 
 /* After success the object is durable. After a failure it may be there or not, but never in part. */
 int object_store_put(struct object_store *s, const char *name, struct str data, struct err *err) MUSTCHECK;
+/* The same, and then reads the object back as object_store_compare does. ERR_IO: it is missing or differs. After a
+ * failure it may be there with other bytes. */
+int object_store_put_verified(struct object_store *s, const char *name, struct str data,
+                              enum read_style style, struct err *err) MUSTCHECK;
 /* Reads exactly `len` bytes, at least one, from `offset` on. */
 int object_store_read(struct object_store *s, const char *name, uint64_t offset, uint32_t len,
                       struct buf **out, struct err *err) MUSTCHECK;

@@ -113,7 +113,8 @@ int s3_response_error(const struct http_answer *a, const struct s3_address *addr
 
 /* ---- Objects ---- */
 
-/* The ETag is not compared, because it is no MD5 in a bucket that encrypts. The store has checked Content-MD5. */
+/* The ETag is not compared, because it is no MD5 in a bucket that encrypts. Content-MD5 or the read-back
+ * checks the bytes. */
 int s3_response_check_change(const struct http_answer *a, enum object_request kind, struct err *err)
 {
     ENSURE(kind == OBJECT_PUT || kind == OBJECT_DELETE);

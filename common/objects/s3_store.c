@@ -24,12 +24,16 @@
 #define WARN_EVERY_MS       600000u
 #define MD5_BYTES           16
 #define MD5_TEXT_SIZE       25u
+/* Smaller objects always have an MD5. It costs little, and markers and data keys are written over while they count. */
+#define MD5_OPTIONAL_BYTES (16u << 10)
 
 struct s3_store {
     struct object_store base;
     struct s3_address address;
     struct http_pool *pool;
     struct key_source *keys;
+    /* The store has taken an upload only with an MD5, as a bucket with Object Lock does. */
+    atomic_bool demands_md5;
 };
 
 struct request {
@@ -90,7 +94,7 @@ static void write_target(const struct s3_address *a, const struct request *r, ch
     ENSURE(!url->full);
 }
 
-/* A put's signature covers its MD5, which covers the body. So the body is hashed only once. */
+/* A put's signature covers its MD5, if it has one, and that covers the body. So the body is hashed at most once. */
 static int send_signed(struct s3_store *s, const struct request *r, const struct aws_keys *keys,
                        struct http_answer *answer, struct err *err)
 {
@@ -262,12 +266,37 @@ static int attempt_with_keys(struct s3_store *s, const struct request *r, int *f
     return rc;
 }
 
-static int perform(struct object_store *s, const struct request *r, struct err *err)
+static int add_md5(struct request *r, struct err *err)
+{
+    uint8_t md5[MD5_BYTES];
+    if (EVP_Digest(r->body.p, r->body.len, md5, NULL, EVP_md5(), NULL) != 1)
+        return err_set(err, ERR_IO, "OpenSSL offers no MD5, which uploads need: FIPS mode is not supported");
+    EVP_EncodeBlock((uint8_t *)r->md5, md5, MD5_BYTES);
+    return 0;
+}
+
+/* Only a put's first attempt may lack the MD5. Stores that demand it say so in many ways, or close the connection. */
+static int attempt_with_fallback(struct s3_store *s, struct request *r, int *final, struct err *err)
+{
+    int rc = attempt_with_keys(s, r, final, err);
+    if (rc == 0 || rc == ERR_CLOSED || r->kind != OBJECT_PUT || r->md5[0])
+        return rc;
+    if (add_md5(r, err) != 0)
+        return ERR_IO;
+    if (rc == ERR_AGAIN)
+        return rc;
+    rc = attempt_with_keys(s, r, final, err);
+    if (rc == 0)
+        atomic_store(&s->demands_md5, true);
+    return rc;
+}
+
+static int perform(struct object_store *s, struct request *r, struct err *err)
 {
     uint64_t deadline_ms = 0;
     uint32_t backoff_ms = BACKOFF_FIRST_MS;
     while (!atomic_load(&s->cancelled)) {
-        int final, rc = attempt_with_keys(bucket_of(s), r, &final, err);
+        int final, rc = attempt_with_fallback(bucket_of(s), r, &final, err);
         if (rc != 0 && rc != ERR_NOT_FOUND && rc != ERR_CLOSED)
             metric_add(&s->stats.failures, 1);
         if (rc != ERR_AGAIN)
@@ -284,15 +313,21 @@ static int perform(struct object_store *s, const struct request *r, struct err *
 
 /* ---- The requests ---- */
 
-static int s3_put(struct object_store *s, const char *name, struct str data, struct err *err)
+static bool uses_tls(const struct s3_store *s)
+{
+    return strcmp(s->address.scheme, "https") == 0;
+}
+
+/* TLS guards the bytes on their way, and the read-back shows what the store has kept. Then an MD5 adds nothing. */
+static int s3_put(struct object_store *s, const char *name, struct str data, bool is_read_back,
+                  struct err *err)
 {
     struct request r = request_for(s, OBJECT_PUT, name);
-    uint8_t md5[MD5_BYTES];
-    if (EVP_Digest(data.p, data.len, md5, NULL, EVP_md5(), NULL) != 1)
-        return err_set(err, ERR_IO, "OpenSSL offers no MD5, which uploads need: FIPS mode is not supported");
-    EVP_EncodeBlock((uint8_t *)r.md5, md5, MD5_BYTES);
     r.body = data;
-    return perform(s, &r, err);
+    bool omits_md5 = is_read_back && uses_tls(bucket_of(s)) && data.len >= MD5_OPTIONAL_BYTES &&
+                     !atomic_load(&bucket_of(s)->demands_md5);
+    int rc = omits_md5 ? 0 : add_md5(&r, err);
+    return rc != 0 ? rc : perform(s, &r, err);
 }
 
 static int s3_read(struct object_store *s, const char *name, uint64_t offset, uint32_t len, struct buf **out,
@@ -347,7 +382,7 @@ static int s3_list(struct object_store *s, const char *folder, struct object_lis
 static int s3_check(struct object_store *s, struct err *err)
 {
     const struct s3_store *bucket = bucket_of(s);
-    int rc = strcmp(bucket->address.scheme, "https") == 0 ? http_pool_check_ca(bucket->pool, err) : 0;
+    int rc = uses_tls(bucket) ? http_pool_check_ca(bucket->pool, err) : 0;
     return rc != 0 ? rc : key_source_check(bucket->keys, err);
 }
 

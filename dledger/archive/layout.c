@@ -177,13 +177,7 @@ int layout_list_origins(const struct layout *l, struct rows *out, struct err *er
 int layout_put(const struct layout *l, const char *name, struct str bytes, enum read_style style,
                struct err *err)
 {
-    int rc = object_store_put(l->store, name, bytes, err);
-    if (rc != 0)
-        return rc;
-    rc = object_store_compare(l->store, name, bytes, style, err);
-    if (rc == ERR_NOT_FOUND || rc == ERR_DAMAGED || rc == ERR_TOO_LARGE)
-        rc = err_set(err, ERR_IO, "the store does not return what it has just acknowledged: %s", name);
-    return rc;
+    return object_store_put_verified(l->store, name, bytes, style, err);
 }
 
 int layout_delete(const struct layout *l, uint64_t origin, enum folder folder, const void *numbers,

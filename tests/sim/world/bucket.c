@@ -268,9 +268,9 @@ static void drop(struct object *o)
     free(o);
 }
 
-static int put(struct object_store *s, const char *name, struct str data, struct err *err)
+static int put(struct object_store *s, const char *name, struct str data, bool is_read_back, struct err *err)
 {
-    (void)s;
+    (void)s, (void)is_read_back;
     if (reach(err) != 0)
         return ERR_IO;
     if (lies())

@@ -134,18 +134,49 @@ def a_proxys_page(root):
         fails("IO", "proxy", store.get, "x", 10, 700)
 
 
-def a_private_authority(root):
+def certificate_and_context(root):
     cert, key = f"{root}/cert.pem", f"{root}/key.pem"
     subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                     "-subj", "/CN=mock", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", cert],
                    check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(cert, key)
+    return cert, context
+
+
+def a_private_authority(root):
+    cert, context = certificate_and_context(root)
     with S3Mock(f"{root}/s3", context) as mock:
         with Store(root, URL, mock.env()) as store:
             fails("TLS", "not trusted", store.get, "x")
         with Store(root, URL, mock.env(), ca=cert) as store:
             store.call("probe")
+
+
+def when_an_upload_has_an_md5(root):
+    cert, context = certificate_and_context(root)
+    large = os.urandom(16 << 10)
+
+    def puts_and_md5s(data, verb="put_verified"):
+        mock.counts.clear()
+        store.put("x", data, verb)
+        assert Path(mock.path(mock.names()[0])).read_bytes() == data
+        return mock.counts["put"], mock.counts["md5"]
+
+    with S3Mock(f"{root}/plain") as mock, Store(root, URL, mock.env()) as store:
+        assert puts_and_md5s(large) == (1, 1)
+    with S3Mock(f"{root}/s3", context) as mock, Store(root, URL, mock.env(), ca=cert) as store:
+        assert puts_and_md5s(large) == (1, 0)
+        assert puts_and_md5s(large[1:]) == (1, 1)
+        assert puts_and_md5s(large, "put") == (1, 1)
+        mock.inject("wrong_bytes", on="put")
+        fails("IO", "does not return what it has just acknowledged", puts_and_md5s, large)
+        mock.inject("throttle", on="put")
+        assert puts_and_md5s(large) == (2, 1)
+        assert puts_and_md5s(large) == (1, 0)
+        mock.demands_md5 = True
+        assert puts_and_md5s(large) == (2, 1)
+        assert puts_and_md5s(large) == (1, 1)
 
 
 def a_key_file(root):
@@ -212,6 +243,6 @@ def a_command(root):
                 assert "hush" not in fails("NO_PERMISSION", words, store.get, "x")
 
 
-TESTS = (a_directory, a_bucket, faults, dialects, ambiguous_answers, a_proxys_page, a_private_authority, a_key_file,
-         a_web_identity, a_containers_agent, a_command)
+TESTS = (a_directory, a_bucket, faults, dialects, ambiguous_answers, a_proxys_page, a_private_authority,
+         when_an_upload_has_an_md5, a_key_file, a_web_identity, a_containers_agent, a_command)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

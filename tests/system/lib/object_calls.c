@@ -86,6 +86,10 @@ static int call(char *const word[WORDS], struct buf **bytes, struct err *err)
         ENSURE(whole_file_read(file, 1u << 30, bytes, err) == 0);
         return object_store_put(store, name, buf_str(*bytes), err);
     }
+    if (str_is(verb, "put_verified")) {
+        ENSURE(whole_file_read(file, 1u << 30, bytes, err) == 0);
+        return object_store_put_verified(store, name, buf_str(*bytes), READ_RANGES, err);
+    }
     if (str_starts(verb, "compare_")) {
         ENSURE(whole_file_read(file, 1u << 30, bytes, err) == 0);
         enum read_style style = str_is(verb, "compare_whole") ? READ_WHOLE : READ_RANGES;

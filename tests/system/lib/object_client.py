@@ -59,10 +59,10 @@ class Store:
         self.send(*words)
         return self.result()
 
-    def put(self, name, data):
+    def put(self, name, data, verb="put"):
         with open(self.file, "wb") as f:
             f.write(data)
-        self.call("put", name)
+        self.call(verb, name)
 
     def compare(self, name, data, style):
         with open(self.file, "wb") as f:

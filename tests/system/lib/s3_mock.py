@@ -69,11 +69,12 @@ class S3Mock:
         self.latency_s = self.skew_s = 0
         self.outage = False  # Every connection is closed without an answer.
         self.page_size = 1000
+        self.demands_md5 = not tls  # A bucket with Object Lock does. Over plain HTTP, every test shall notice its absence.
         self.dialect, self.content_type = "s3", "application/octet-stream"
         self.keys = {self.key_id: (self.secret, None)}  # id: (secret, session token)
         self.expired = set()  # ids
         self.web_token, self.key_lifetime_s = "web+token", 3600
-        self.counts = collections.Counter()  # put, get, list, delete, sts, agent, put_bytes, get_bytes, connections
+        self.counts = collections.Counter()  # put, get, list, delete, sts, agent, put_bytes, get_bytes, connections, md5
         self.faults, self.lock, self.closed = [], threading.Lock(), threading.Event()
         self.writing = threading.Lock()  # No upload writes after `close`, so the directory can then be removed.
         self.server = Server(("127.0.0.1", 0), Handler)
@@ -251,8 +252,13 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return data[:middle] + bytes([data[middle] ^ 1]) + data[middle + 1:]
 
     def serve_put(self):
-        if base64.b64encode(hashlib.md5(self.spoiled(self.body)).digest()).decode() != self.headers["Content-MD5"]:
-            raise RefusedError(400, "BadDigest")
+        body = self.spoiled(self.body)
+        if md5 := self.headers["Content-MD5"]:
+            self.mock.count("md5")
+            if base64.b64encode(hashlib.md5(body).digest()).decode() != md5:
+                raise RefusedError(400, "BadDigest")
+        elif self.mock.demands_md5:
+            raise RefusedError(400, "InvalidRequest")
         acknowledgement = 200, b"", {"ETag": ETAG}
         if self.fault == "dropped_upload":
             return acknowledgement
@@ -261,7 +267,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if self.mock.closed.is_set():
                 raise ConnectionAbortedError
             with open(temporary, "wb") as f:
-                f.write(self.spoiled(self.body, by="spoiled_upload"))
+                f.write(self.spoiled(body, by="spoiled_upload"))
             os.replace(temporary, self.mock.path(self.key))
         self.mock.count("put_bytes", len(self.body))
         return acknowledgement

@@ -9,14 +9,15 @@ enum fault { NO_FAULT, FIRST_BYTE, LAST_BYTE, SHORTER, LONGER, LOST, FAULTS };
 static enum fault fault;
 static const struct object_backend *directory;
 
-static int faulty_put(struct object_store *s, const char *name, struct str data, struct err *cause)
+static int faulty_put(struct object_store *s, const char *name, struct str data, bool is_read_back,
+                      struct err *cause)
 {
     static char kept[OBJECT_BYTES + 1];
     memcpy(kept, data.p, data.len);
     if (fault == FIRST_BYTE || fault == LAST_BYTE)
         kept[fault == FIRST_BYTE ? 0 : data.len - 1] ^= 1;
     size_t len = data.len + (fault == LONGER) - (fault == SHORTER);
-    return fault == LOST ? 0 : directory->put(s, name, (struct str){kept, len}, cause);
+    return fault == LOST ? 0 : directory->put(s, name, (struct str){kept, len}, is_read_back, cause);
 }
 
 START_TEST(each_fault_that_a_reader_would_meet_fails_the_upload)
