@@ -11,6 +11,7 @@
 
 #include "broker/state/archive/archive.h"
 #include "broker/state/base/bloom.h"
+#include "broker/state/base/compact.h"
 #include "broker/state/base/hash.h"
 #include "broker/state/base/ranking.h"
 #include "broker/state/base/sorted.h"
@@ -328,9 +329,9 @@ void refuse(struct state *s, int32_t code, const char *fmt, ...) PRINTF_LIKE(3, 
 /* Append the message, which begins `at` bytes behind the first of the entry, to its queue. The queue exists. */
 void append_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
                     struct topic_rec *t);
-/* The same for a caller that has read the labels. */
-void append_labelled(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
-                     const struct message_labels *labels, struct topic_rec *t);
+/* The same for a message at this position of which the caller has a summary. */
+void append_summarized(struct state *s, dl_pos_t position, const struct message_summary *m,
+                       struct topic_rec *t);
 /* Wake who waits for messages of the queue: after the last one of a send. */
 void tell_arrival(struct state *s, const struct topic_rec *t, uint32_t queue_id);
 
@@ -382,10 +383,10 @@ void outcome_set(struct state *s, uint64_t queue_offset, enum half_outcome outco
 /* ---- repeats.c ---- */
 /* To be called before messages are stored: did the same ones come before? True: they must not be stored again, and the
  * result now says where they lie. Else they are remembered, if their sender wants that, at the place that the result
- * names. `m`: the first message of the entry, and `id` its UNIQ_KEY. `t`: the topic to which they were sent, though
- * they may wait in another one. `half`: of a transaction. */
-bool repeat_found(struct state *s, const struct entry *e, const struct message *m, struct str id,
-                  const struct topic_rec *t, bool half);
+ * names. `m`: the first message of the entry; `all`: a summary of each, or NULL. `t`: the topic to which they were sent,
+ * though they may wait in another one. `half`: of a transaction. */
+bool repeat_found(struct state *s, const struct entry *e, const struct message *m,
+                  const struct message_summary *all, const struct topic_rec *t, bool half);
 /* False: repeat_found will not find these messages, nor will they make it find later ones. That holds as long as it is
  * false for all that are applied before them, too. */
 bool repeat_is_possible(const struct state *s, const struct entry *e, const struct message *m,
@@ -396,7 +397,7 @@ void total_add(struct state *s, enum state_total what);
 
 /* ---- traffic.c ---- */
 /* The topic has got this message; or (NULL) something else about it has changed. */
-void traffic_note(struct state *s, struct topic_rec *t, const struct message *m);
+void traffic_note(struct state *s, struct topic_rec *t, const struct message_summary *m);
 void traffic_note_deleted(struct state *s, struct str topic);
 void traffic_note_group(struct state *s, struct str group);
 

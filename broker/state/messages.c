@@ -20,31 +20,65 @@ struct shared_result {
 /* ---- one send ---- */
 
 /* A compact message may not name light queues, whose ids are positions in the expanded form. */
+static bool has_allowed_form(const struct state *s, const uint8_t *data, int32_t sys_flag)
+{
+    return !compact_is(data) || (s->level >= LEVEL_COMPACT && !(sys_flag & SYS_DISPATCH));
+}
+
 static inline bool read_message(const struct state *s, const struct entry *e, uint32_t at, struct message *m)
 {
     const uint8_t *data = (const uint8_t *)e->messages.p + at;
     return compact_decode_either(data, e->messages.len - at, m) == 0 &&
-           (!compact_is(data) || (s->level >= LEVEL_COMPACT && !(m->sys_flag & SYS_DISPATCH)));
+           has_allowed_form(s, data, m->sys_flag);
 }
 
-/* Are the messages behind the first one well formed, and for the same queue? */
-static bool messages_agree(const struct state *s, const struct entry *e, const struct message *first)
+/* Takes the next message off `rest`. Bytes that cannot be one are taken all together, and are refused. */
+static struct str cut_message(struct str *rest)
 {
-    for (uint32_t at = first->total_size; at < e->messages.len;) {
-        struct message m;
-        if (!read_message(s, e, at, &m) || m.queue_id != first->queue_id || !str_eq(m.topic, first->topic))
-            return false;
-        at += m.total_size;
+    size_t size = rest->len >= COMPACT_FIXED_BYTES ? get_be32(rest->p) : 0;
+    struct str message = {rest->p, size >= COMPACT_FIXED_BYTES && size <= rest->len ? size : rest->len};
+    *rest = (struct str){rest->p + message.len, rest->len - message.len};
+    return message;
+}
+
+/* Returns a summary of each message, which the caller frees; NULL unless all are well formed and for one queue. */
+__attribute__((flatten, noinline)) static struct message_summary *summarize_batch(const struct state *s,
+                                                                                  struct str messages)
+{
+    size_t count = 0;
+    for (struct str rest = messages; rest.len > 0; count++)
+        (void)cut_message(&rest);
+    struct message_summary *all = mem_resize(NULL, count, sizeof *all);
+    const uint8_t *data = (const uint8_t *)messages.p, *end = data + messages.len;
+    for (struct message_summary *m = all; data < end; data += m++->total_size) {
+        if (compact_summarize_either(data, (size_t)(end - data), m) != 0 ||
+            !has_allowed_form(s, data, m->sys_flag) || m->queue_id != all->queue_id ||
+            !str_eq(m->topic, all->topic)) {
+            free(all);
+            return NULL;
+        }
     }
-    return true;
+    return all;
 }
 
-static void store_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
-                          const struct message_labels *labels, struct topic_rec *t)
+__attribute__((noinline)) static void dispatch(struct state *s, const struct entry *e, uint32_t at,
+                                               const struct topic_rec *t)
 {
-    append_labelled(s, e, at, m, labels, t);
-    if (m->sys_flag & SYS_DISPATCH)
-        light_dispatch(s, &t->t, m, e->messages_pos + at);
+    struct message m;
+    bool is_read = read_message(s, e, at, &m);
+    ENSURE(is_read);
+    light_dispatch(s, &t->t, &m, e->messages_pos + at);
+}
+
+__attribute__((flatten, noinline)) static void
+append_all(struct state *s, const struct entry *e, const struct message_summary *all, struct topic_rec *t)
+{
+    const struct message_summary *m = all;
+    for (uint32_t at = 0; at < e->messages.len; at += m++->total_size) {
+        append_summarized(s, e->messages_pos + at, m, t);
+        if (m->sys_flag & SYS_DISPATCH)
+            dispatch(s, e, at, t);
+    }
 }
 
 /* Returns true for a batch of copies that expects its queue to end elsewhere. */
@@ -53,6 +87,26 @@ static bool is_overtaken(const struct state *s, const struct message *m, const s
     return m->sys_flag & MESSAGE_COPIED && s->level >= LEVEL_RETENTION &&
            m->prepared_offset >> 32 == t->t.uid &&
            m->prepared_offset != copies_condition(t->t.uid, t->queues[m->queue_id].max);
+}
+
+/* Stores the messages of a send, unless they are overtaken or repeated. `all` has a summary of each. */
+static void store_send(struct state *s, const struct entry *e, const struct message *first,
+                       const struct message_summary *all, struct topic_rec *t)
+{
+    uint32_t queue_id = (uint32_t)first->queue_id;
+    if (is_overtaken(s, first, t)) {
+        refuse(s, RC_ILLEGAL_OPERATION, "queue %u of topic %s has got other messages first", queue_id,
+               t->t.name);
+        return;
+    }
+    s->result.queue_id = queue_id;
+    s->result.queue_offset = t->queues[queue_id].max;
+    s->result.position = e->messages_pos;
+    catalogue_note_send(s, e, t, first->store_ms);
+    if (repeat_found(s, e, first, all, t, false))
+        return;
+    append_all(s, e, all, t);
+    tell_arrival(s, t, queue_id);
 }
 
 /* *topic is that of the entry's previous send, or NULL. */
@@ -80,42 +134,20 @@ static void apply_send(struct state *s, const struct entry *e, struct topic_rec 
         refuse(s, RC_SYSTEM_BUSY, STATIC_SEALED, t->t.name);
         return;
     }
-    if (m.total_size < e->messages.len && !messages_agree(s, e, &m)) {
+    if (m.total_size == e->messages.len) {
+        struct message_summary only = message_summarize(&m);
+        store_send(s, e, &m, &only, t);
+        return;
+    }
+    struct message_summary *all = summarize_batch(s, e->messages);
+    if (all)
+        store_send(s, e, &m, all, t);
+    else
         refuse(s, RC_MESSAGE_ILLEGAL, "a batch must hold well-formed messages to one queue only");
-        return;
-    }
-    if (is_overtaken(s, &m, t)) {
-        refuse(s, RC_ILLEGAL_OPERATION, "queue %u of topic %s has got other messages first", queue_id,
-               t->t.name);
-        return;
-    }
-    s->result.queue_id = queue_id;
-    s->result.queue_offset = t->queues[queue_id].max;
-    s->result.position = e->messages_pos;
-    struct message_labels labels = message_labels(m.properties);
-    catalogue_note_send(s, e, t, m.store_ms);
-    if (repeat_found(s, e, &m, labels.id, t, false))
-        return;
-    store_message(s, e, 0, &m, &labels, t);
-    for (uint32_t at = m.total_size; at < e->messages.len; at += m.total_size) {
-        bool is_read = read_message(s, e, at, &m);
-        ENSURE(is_read);
-        labels = message_labels(m.properties);
-        store_message(s, e, at, &m, &labels, t);
-    }
-    tell_arrival(s, t, queue_id);
+    free(all);
 }
 
 /* ---- the sends of a turn ---- */
-
-/* Takes the next message off `rest`. Bytes that cannot be one are taken all together, and are refused. */
-static struct str cut_message(struct str *rest)
-{
-    size_t size = rest->len >= COMPACT_FIXED_BYTES ? get_be32(rest->p) : 0;
-    struct str message = {rest->p, size >= COMPACT_FIXED_BYTES && size <= rest->len ? size : rest->len};
-    *rest = (struct str){rest->p + message.len, rest->len - message.len};
-    return message;
-}
 
 static void prefetch_next(const struct state *s, struct str rest)
 {

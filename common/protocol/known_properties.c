@@ -5,12 +5,15 @@
 
 _Static_assert(KNOWN_COUNT <= 32, "`present` has 32 bits");
 
-/* The compiler sees each name's length and letters, so this is a few comparisons of words. */
-static enum known_property find(struct str key)
+/* Takes the name and its separator off an entry that has a value. The compiler sees each name's length and letters, so
+ * this is a few comparisons of words. */
+static enum known_property cut_name(struct str *entry)
 {
-#define RETURN_IF_NAMED(constant, name) \
-    if (str_eq(key, STR(name)))         \
-        return constant;
+#define RETURN_IF_NAMED(constant, name)                                                                \
+    if (entry->p[0] == (name)[0] && entry->len > strlen(name "\1") && str_starts(*entry, name "\1")) { \
+        *entry = (struct str){entry->p + strlen(name "\1"), entry->len - strlen(name "\1")};           \
+        return constant;                                                                               \
+    }
     KNOWN_PROPERTIES(RETURN_IF_NAMED)
     return KNOWN_COUNT;
 }
@@ -21,8 +24,8 @@ void known_properties_read(struct known_properties *properties, struct str text)
     properties->present = 0;
     while (text.len > 0) {
         struct str value = str_cut(&text, 2);
-        enum known_property which = find(str_cut(&value, 1));
-        if (which != KNOWN_COUNT && value.len > 0 && !known_has(properties, which)) {
+        enum known_property which = value.len > 0 ? cut_name(&value) : KNOWN_COUNT;
+        if (which != KNOWN_COUNT && !known_has(properties, which)) {
             properties->values[which] = value;
             properties->present |= 1u << which;
         }

@@ -112,10 +112,11 @@ static void seal(const struct proposals *ps, uint32_t kind, struct buf *buf)
     if (kind == CMD_MIGRATION_APPEND) /* Its handler has sealed the records as imported ones. */
         return;
     uint32_t at = DL_RECORD_HEAD + (plain ? 0 : CARRYING_HEAD + get_le32(buf->data + DL_RECORD_HEAD));
-    /* One at a time, because messages_seal stops at a compact message, which has its seal. */
+    /* A compact message has its seal. */
     for (uint32_t size; buf->len - at >= COMPACT_FIXED_BYTES; at += size) {
         size = MIN(MAX(get_be32(buf->data + at), COMPACT_FIXED_BYTES), buf->len - at);
-        messages_seal(buf->data + at, size);
+        if (!compact_is(buf->data + at))
+            messages_seal(buf->data + at, size);
     }
 }
 

@@ -90,6 +90,28 @@ void compact_encode(const struct message *m, const struct added_properties *adde
     ENSURE(copy_to(seal + SEAL_BYTES, m->body) == dst + size);
 }
 
+size_t compact_size_like(const uint8_t *model, struct str properties, struct str body)
+{
+    size_t size = COMPACT_FIXED_BYTES + properties.len + body.len + model[AT_TOPIC_LEN] +
+                  model[AT_REGION_LEN] + model[AT_CLUSTER_LEN];
+    return size <= COMPACT_MAX_BYTES ? size : 0;
+}
+
+void compact_encode_like(const uint8_t *model, struct str properties, struct str body, size_t size,
+                         uint8_t *dst)
+{
+    struct str head = {(const char *)model, AT_TOPIC + model[AT_TOPIC_LEN]};
+    struct str names = {head.p + head.len + get_le16(model + AT_PROPERTIES_LEN),
+                        model[AT_REGION_LEN] + model[AT_CLUSTER_LEN]};
+    uint8_t *seal = copy_to(copy_to(copy_to(dst, head), properties), names);
+    put_be32(dst, (uint32_t)size);
+    put_le32(dst + AT_BODY_CRC, crc32_zlib(body.p, body.len) & MESSAGE_CRC_MASK);
+    dst[AT_PROPERTIES_LEN] = (uint8_t)properties.len;
+    dst[AT_PROPERTIES_LEN + 1] = (uint8_t)(properties.len >> 8);
+    put_le32(seal, crc32c(0, dst, (size_t)(seal - dst)));
+    ENSURE(copy_to(seal + SEAL_BYTES, body) == dst + size);
+}
+
 /* ---- reading ---- */
 
 static struct sockaddr_in host_at(const uint8_t *p)
@@ -140,6 +162,24 @@ int compact_decode_either(const uint8_t *data, size_t len, struct message *m)
     if (len < COMPACT_FIXED_BYTES || !compact_is(data))
         return message_decode(data, len, false, m);
     return decode(data, len, m, &added);
+}
+
+/* Each branch has its own message, so that the compiler drops the compact form's unused fields. */
+int compact_summarize_either(const uint8_t *data, size_t len, struct message_summary *summary)
+{
+    if (len < COMPACT_FIXED_BYTES || !compact_is(data)) {
+        struct message full;
+        if (message_decode(data, len, false, &full) != 0)
+            return ERR_MALFORMED;
+        *summary = message_summarize(&full);
+        return 0;
+    }
+    struct message m;
+    struct added_properties added;
+    if (decode(data, len, &m, &added) != 0)
+        return ERR_MALFORMED;
+    *summary = message_summarize(&m);
+    return 0;
 }
 
 struct str compact_properties_of_either(struct str message)

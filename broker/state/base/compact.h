@@ -32,6 +32,34 @@ size_t compact_size(const struct message *m, const struct added_properties *adde
 /* Writes those bytes, with both checksums. */
 void compact_encode(const struct message *m, const struct added_properties *added, size_t size, uint8_t *dst);
 
+/* The same two for a message that differs from the compact message `model` only in its properties and body. */
+size_t compact_size_like(const uint8_t *model, struct str properties, struct str body);
+void compact_encode_like(const uint8_t *model, struct str properties, struct str body, size_t size,
+                         uint8_t *dst);
+
+/* What apply needs of a message in either form. */
+struct message_summary {
+    struct message_labels labels;
+    struct str topic;
+    uint64_t store_ms;
+    uint32_t total_size, full_size, body_crc;
+    int32_t queue_id, sys_flag;
+};
+
+static inline struct message_summary message_summarize(const struct message *m)
+{
+    return (struct message_summary){message_labels(m->properties),
+                                    m->topic,
+                                    m->store_ms,
+                                    m->total_size,
+                                    m->full_size,
+                                    m->body_crc,
+                                    m->queue_id,
+                                    m->sys_flag};
+}
+
+/* Does what compact_decode_either and message_summarize do, and reads no other field. */
+int compact_summarize_either(const uint8_t *data, size_t len, struct message_summary *summary) MUSTCHECK;
 /* Does what message_decode does without checksums, for either form. A compact one lacks the added properties. */
 int compact_decode_either(const uint8_t *data, size_t len, struct message *m) MUSTCHECK;
 /* Decodes a compact message of exactly `len` bytes in place, without the added properties, and compares both its

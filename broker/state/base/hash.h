@@ -23,21 +23,35 @@ static inline uint64_t digest_u64(uint64_t h, uint64_t v)
     return h ^ h >> 32;
 }
 
-static inline uint64_t digest_bytes(uint64_t h, const void *data, size_t len)
+/* Returns fewer than eight bytes as a little-endian number. Loads that overlap agree. */
+static inline uint64_t digest_last_word(const uint8_t *p, size_t len)
+{
+    if (len == 0)
+        return 0;
+    if (len >= 4)
+        return get_le32(p) | (uint64_t)get_le32(p + len - 4) << 8 * (len - 4);
+    return p[0] | (uint64_t)p[len / 2] << 8 * (len / 2) | (uint64_t)p[len - 1] << 8 * (len - 1);
+}
+
+/* Adds the bytes to two digests in one pass. */
+static inline void digest_bytes_twice(uint64_t *first, uint64_t *second, const void *data, size_t len)
 {
     const uint8_t *p = data;
-    h = digest_u64(h, len);
+    uint64_t a = digest_u64(*first, len), b = digest_u64(*second, len);
     for (; len >= 8; len -= 8, p += 8) {
-        uint64_t v;
-        memcpy(&v, p, 8);
-        h = digest_u64(h, v);
+        a = digest_u64(a, get_le64(p));
+        b = digest_u64(b, get_le64(p));
     }
-    uint64_t rest = 0; /* The last bytes as a little-endian number. Loads that overlap agree. */
-    if (len >= 4)
-        rest = get_le32(p) | (uint64_t)get_le32(p + len - 4) << 8 * (len - 4);
-    else if (len > 0)
-        rest = p[0] | (uint64_t)p[len / 2] << 8 * (len / 2) | (uint64_t)p[len - 1] << 8 * (len - 1);
-    return digest_u64(h, rest);
+    uint64_t last = digest_last_word(p, len);
+    *first = digest_u64(a, last);
+    *second = digest_u64(b, last);
+}
+
+static inline uint64_t digest_bytes(uint64_t h, const void *data, size_t len)
+{
+    uint64_t unused = 0; /* The compiler drops its half of the work. */
+    digest_bytes_twice(&h, &unused, data, len);
+    return h;
 }
 
 #endif

@@ -26,7 +26,7 @@ void keys_open(struct state *s)
 
 _Static_assert(KEY_BUCKETS <= UINT8_MAX + 1, "see struct new_keys");
 
-void keys_settle(struct state *s)
+__attribute__((noinline)) void keys_settle(struct state *s)
 {
     struct new_keys *n = &s->new_keys;
     for (uint32_t i = 0; i < KEY_BUCKETS && n->count >= KEY_BUCKETS; i++)
@@ -52,6 +52,8 @@ void keys_add(struct state *s, const struct topic *t, const struct message_label
 {
     if (labels->id.len > 0)
         add(s, t, labels->id, row);
+    if (labels->keys.len == 0)
+        return;
     struct str keys = labels->keys, key;
     for (uint32_t rows = 1; rows < full_size / KEY_BYTES_PER_ROW && message_next_key(&keys, &key); rows++)
         add(s, t, key, row);

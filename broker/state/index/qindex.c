@@ -100,6 +100,16 @@ static void tail_to_block(struct state *s, const struct topic_rec *t, uint32_t q
     delta_block(&s->delta, ref.slot, data);
 }
 
+/* It is not inlined, so that queue_append can be. */
+__attribute__((noinline)) static void close_tail(struct state *s, const struct topic_rec *t,
+                                                 uint32_t queue_id, struct queue *q)
+{
+    tail_to_block(s, t, queue_id, q);
+    /* At most two, because this is on the way of a message; that is enough, since they are made one at a time. */
+    uint32_t blocks = 2;
+    queue_forget(s, t, queue_id, q, &blocks);
+}
+
 /* Returns how many rows the tail has now. */
 static inline uint32_t add_row(struct queue *q, struct index_row row)
 {
@@ -125,12 +135,8 @@ void queue_append(struct state *s, struct topic_rec *t, uint32_t queue_id, struc
     struct queue *q = &t->queues[queue_id];
     if (s->level < LEVEL_SEARCH && row.store_ms < q->store_ms)
         row.store_ms = q->store_ms;
-    if (add_row(q, row) == ROWS_PER_BLOCK) {
-        tail_to_block(s, t, queue_id, q);
-        /* At most two, because this is on the way of a message; that is enough, since they are made one at a time. */
-        uint32_t blocks = 2;
-        queue_forget(s, t, queue_id, q, &blocks);
-    }
+    if (add_row(q, row) == ROWS_PER_BLOCK)
+        close_tail(s, t, queue_id, q);
     mark_dirty(s, t, queue_id, q);
 }
 

@@ -94,7 +94,7 @@ bool agenda_park(struct state *s, const struct entry *e, struct due *d)
         return false;
     }
     place(s, e, &m, t);
-    if (repeat_found(s, e, &m, message_property(m.properties, PROP_UNIQ_KEY), real ? real : t, d->half))
+    if (repeat_found(s, e, &m, NULL, real ? real : t, d->half))
         return false;
     d->position = e->messages_pos;
     d->size = m.total_size;

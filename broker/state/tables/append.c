@@ -19,23 +19,23 @@ void refuse(struct state *s, int32_t code, const char *fmt, ...)
 void append_message(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
                     struct topic_rec *t)
 {
-    struct message_labels labels = message_labels(m->properties);
-    append_labelled(s, e, at, m, &labels, t);
+    struct message_summary summary = message_summarize(m);
+    append_summarized(s, e->messages_pos + at, &summary, t);
 }
 
-void append_labelled(struct state *s, const struct entry *e, uint32_t at, const struct message *m,
-                     const struct message_labels *labels, struct topic_rec *t)
+void append_summarized(struct state *s, dl_pos_t position, const struct message_summary *m,
+                       struct topic_rec *t)
 {
     struct index_row row = {
-        .position = e->messages_pos + at,
+        .position = position,
         .size = m->total_size,
-        .tag_hash = labels->tag.len > 0 ? message_tag_hash(labels->tag) : 0,
+        .tag_hash = m->labels.tag.len > 0 ? message_tag_hash(m->labels.tag) : 0,
         .store_ms = m->store_ms,
     };
     age_note(s, m->store_ms, row.position);
     queue_append(s, t, (uint32_t)m->queue_id, row);
     if (s->level >= LEVEL_SEARCH)
-        keys_add(s, &t->t, labels, row, m->full_size);
+        keys_add(s, &t->t, &m->labels, row, m->full_size);
     traffic_note(s, t, m);
     s->result.message_count++;
 }

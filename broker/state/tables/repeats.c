@@ -114,43 +114,33 @@ static uint64_t known(const struct repeats *r)
 
 /* The UNIQ_KEYs of the messages of a send, one after the other. */
 struct unique_keys {
-    struct str rest; /* the messages that are still to come; the next three are of the first of them */
-    struct str key;
-    uint32_t size, body_crc;
+    struct str rest;                     /* the messages that are still to come */
+    const struct message_summary *ahead; /* their summaries, or NULL if the caller has none */
 };
 
-static struct unique_keys keys_of(struct str messages, const struct message *first, struct str key)
-{
-    return (struct unique_keys){messages, key, first->total_size, first->body_crc};
-}
-
-static struct unique_keys read_keys(struct str messages)
-{
-    struct message m;
-    int rc = compact_decode_either((const uint8_t *)messages.p, messages.len, &m);
-    ENSURE(rc == 0);
-    return keys_of(messages, &m, message_property(m.properties, PROP_UNIQ_KEY));
-}
-
 /* False: there are no more, or a message has none; then `rest` is not empty. */
-static inline bool next_key(struct unique_keys *keys, struct str *key)
+static inline bool next_key(struct unique_keys *keys, struct str *key, uint32_t *body_crc)
 {
-    if (keys->rest.len == 0 || keys->key.len == 0)
+    if (keys->rest.len == 0)
         return false;
-    *key = keys->key;
-    keys->rest = (struct str){keys->rest.p + keys->size, keys->rest.len - keys->size};
-    if (keys->rest.len > 0)
-        *keys = read_keys(keys->rest);
+    struct message_summary read;
+    const struct message_summary *m = keys->ahead ? keys->ahead++ : &read;
+    if (m == &read)
+        ENSURE(compact_summarize_either((const uint8_t *)keys->rest.p, keys->rest.len, &read) == 0);
+    if (m->labels.id.len == 0)
+        return false;
+    *key = m->labels.id;
+    *body_crc = m->body_crc;
+    keys->rest = (struct str){keys->rest.p + m->total_size, keys->rest.len - m->total_size};
     return true;
 }
 
 static inline struct name quick_name(struct unique_keys *keys, uint64_t where)
 {
     uint64_t a = digest_u64(DIGEST_SEED, where), b = digest_u64(~DIGEST_SEED, where);
-    for (struct str key; next_key(keys, &key);) {
-        a = digest_bytes(a, key.p, key.len);
-        b = digest_bytes(b, key.p, key.len);
-    }
+    uint32_t crc;
+    for (struct str key; next_key(keys, &key, &crc);)
+        digest_bytes_twice(&a, &b, key.p, key.len);
     return (struct name){{(uint32_t)a, (uint32_t)(a >> 32), (uint32_t)b}};
 }
 
@@ -161,7 +151,8 @@ static struct name safe_name(struct unique_keys *keys, uint64_t where)
     sha256_begin(&sha);
     put_le64(bytes, where);
     sha256_add(&sha, bytes, 8);
-    for (struct str key; next_key(keys, &key);) {
+    uint32_t crc;
+    for (struct str key; next_key(keys, &key, &crc);) {
         put_le32(bytes, (uint32_t)key.len);
         sha256_add(&sha, bytes, 4);
         sha256_add(&sha, key.p, key.len);
@@ -187,8 +178,8 @@ static uint64_t body_part(const struct state *s, const struct topic *t, const st
         return 0;
     struct unique_keys keys = *all;
     uint64_t digest = DIGEST_SEED;
-    uint32_t crc = keys.body_crc;
-    for (struct str key; next_key(&keys, &key); crc = keys.body_crc)
+    uint32_t crc;
+    for (struct str key; next_key(&keys, &key, &crc);)
         digest = digest_u64(digest, crc);
     int64_t position;
     if (s->level >= LEVEL_SITES && str_to_i64(message_property(first->properties, PROP_RESENT), &position))
@@ -390,8 +381,8 @@ static bool find_by_content(const struct state *s, const struct topic *t, const 
            find(&s->repeats, &name, true, row);
 }
 
-bool repeat_found(struct state *s, const struct entry *e, const struct message *m, struct str id,
-                  const struct topic_rec *t, bool half)
+bool repeat_found(struct state *s, const struct entry *e, const struct message *m,
+                  const struct message_summary *all, const struct topic_rec *t, bool half)
 {
     struct state_result *result = &s->result;
     struct name name, other;
@@ -402,7 +393,7 @@ bool repeat_found(struct state *s, const struct entry *e, const struct message *
         return false;
     }
     const struct repeats *r = &s->repeats;
-    const struct unique_keys keys = keys_of(e->messages, m, id);
+    const struct unique_keys keys = {e->messages, all};
     uint64_t plain_where = (uint64_t)half << 32 | t->t.uid,
              where = plain_where | body_part(s, &t->t, &keys, m);
     bool again = m->sys_flag & MESSAGE_AGAIN, safe = makes_safe_names(s);
@@ -438,7 +429,7 @@ bool repeat_is_possible(const struct state *s, const struct entry *e, const stru
                         const struct topic_rec *t)
 {
     struct name name;
-    const struct unique_keys keys = keys_of(e->messages, m, message_property(m->properties, PROP_UNIQ_KEY));
+    const struct unique_keys keys = {e->messages, NULL};
     uint64_t where = t->t.uid | body_part(s, &t->t, &keys, m);
     if (!(m->sys_flag & MESSAGE_ONCE) || !name_of(&keys, where, makes_safe_names(s), &name))
         return false;
@@ -455,7 +446,7 @@ bool state_find_repeat(const struct state *s, const struct topic *t, struct str 
 {
     struct message m;
     ENSURE(compact_decode_either((const uint8_t *)messages.p, messages.len, &m) == 0);
-    const struct unique_keys keys = read_keys(messages);
+    const struct unique_keys keys = {messages, NULL};
     uint64_t where = t->uid | body_part(s, t, &keys, &m);
     struct name name;
     struct repeat_row row;

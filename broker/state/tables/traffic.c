@@ -14,7 +14,7 @@ void state_watch_traffic(struct state *s, uint64_t from_ms)
     s->traffic.from_ms = from_ms;
 }
 
-void traffic_note(struct state *s, struct topic_rec *t, const struct message *m)
+void traffic_note(struct state *s, struct topic_rec *t, const struct message_summary *m)
 {
     struct traffic_list *list = &s->traffic;
     if (!list->watched)

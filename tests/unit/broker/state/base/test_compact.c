@@ -125,6 +125,23 @@ START_TEST(test_every_flipped_bit_and_every_cut_is_noticed)
 }
 END_TEST
 
+START_TEST(test_a_message_like_another_has_the_bytes_that_it_has_alone)
+{
+    uint8_t model[COMPACT_MAX_BYTES], like[COMPACT_MAX_BYTES];
+    added.cluster = _i ? STR("west") : added.cluster;
+    memcpy(model, bytes, encode());
+    message.properties = (struct str){zeros, 300};
+    message.body = (struct str){zeros, 1};
+    message.body.len += COMPACT_MAX_BYTES - encode();
+    size_t size = compact_size_like(model, message.properties, message.body);
+    ck_assert_uint_eq(size, encode());
+    compact_encode_like(model, message.properties, message.body, size, like);
+    ck_assert_mem_eq(like, bytes, size);
+    message.body.len++;
+    ck_assert_uint_eq(compact_size_like(model, message.properties, message.body), 0);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("compact");
@@ -135,6 +152,7 @@ int main(void)
     tcase_add_test(tc, test_the_largest_that_it_holds);
     tcase_add_loop_test(tc, test_what_it_cannot_hold, 0, 10);
     tcase_add_test(tc, test_every_flipped_bit_and_every_cut_is_noticed);
+    tcase_add_loop_test(tc, test_a_message_like_another_has_the_bytes_that_it_has_alone, 0, 2);
     suite_add_tcase(suite, tc);
     SRunner *runner = srunner_create(suite);
     srunner_run_all(runner, CK_ENV);
