@@ -43,6 +43,11 @@ def send(count: int, *options: str) -> None:
         "-m", count, "--timeout", 60000, "--quiet", *options)
 
 
+def send_batches(count: int) -> None:
+    """One batch for each connection is as many outstanding messages as the other loads have."""
+    send(count, "-b", str(WINDOW), "-w", "1")
+
+
 def send_signed(count: int) -> None:
     """Sends 1 KiB as a Normal user with 21 rules."""
     run(program("mqperf"), "produce", "-n", ADDRESS, "-t", "bench", "-s", 1024, "-c", CONNECTIONS, "-w", WINDOW,
@@ -148,6 +153,7 @@ def section() -> None:
         return
     for name, title, load, stored, threads, budget in (
         ("send", "send of 128 B", send, WARM_UP, -1, 6000),
+        ("batch", "the same in a batch of 64", send_batches, WARM_UP, -1, 1600),
         ("json", "the same with Java's JSON header", send_as_java, WARM_UP, -1, 7400),
         ("grpc", "gRPC send of 1 KiB", grpc_send, WARM_UP, -1, 28700),
         ("pull", "pull of 128 B", pull, MESSAGES, -1, 3300),

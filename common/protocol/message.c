@@ -459,12 +459,19 @@ void batch_put(struct bld *body, int32_t flag, struct str properties, struct str
 
 int message_batch_next(struct rd *left, struct message *m)
 {
-    *m = (struct message){.total_size = rd_left(left) >= 4 ? get_be32(left->p) : 0};
-    if (m->total_size < BATCH_PART_BYTES || m->total_size > rd_left(left))
+    const char *part = (const char *)left->p;
+    size_t size = rd_left(left) >= BATCH_PART_BYTES ? get_be32(part) : 0;
+    if (size < BATCH_PART_BYTES || size > rd_left(left))
         return ERR_MALFORMED;
-    struct rd r = rd_of(rd_take(left, m->total_size), m->total_size);
+    left->p += size;
     /* Magic and CRC come before the flag. Clients write them as 0, and brokers ignore them. */
-    m->flag = (int32_t)get_be32(r.p + 12);
-    bool good = batch_next(&r, &m->properties, &m->body) && rd_left(&r) == 0;
-    return good && is_within_limits(m->topic, m->properties, m->body) ? 0 : ERR_MALFORMED;
+    m->flag = (int32_t)get_be32(part + 12);
+    m->body = (struct str){part + 20, get_be32(part + 16)};
+    if (m->body.len > size - BATCH_PART_BYTES || m->body.len > MESSAGE_BODY_MAX)
+        return ERR_MALFORMED;
+    m->properties = (struct str){part + BATCH_PART_BYTES + m->body.len, get_be16(m->body.p + m->body.len)};
+    if (size != BATCH_PART_BYTES + m->body.len + m->properties.len ||
+        m->properties.len > MESSAGE_PROPERTIES_MAX)
+        return ERR_MALFORMED;
+    return 0;
 }

@@ -131,7 +131,8 @@ void batch_write(struct wr *w, int32_t flag, struct str properties, struct str m
 void batch_put(struct bld *body, int32_t flag, struct str properties, struct str message_body);
 /* Take one off again, without looking at its size field; false at the end. */
 bool batch_next(struct rd *left, struct str *properties, struct str *message_body);
-/* Take the next message out of the body of a batch (request 320): its flag, body and properties. ERR_MALFORMED. */
+/* Take the next message out of the body of a batch (request 320). Only its flag, body and properties are set.
+ * ERR_MALFORMED. */
 int message_batch_next(struct rd *left, struct message *m) MUSTCHECK;
 
 /* A message as brokers store and deliver it (docs/internals/formats/state.md names the fields). Views into the

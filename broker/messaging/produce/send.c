@@ -3,6 +3,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "broker/messaging/delay/recall.h"
 #include "broker/messaging/produce/dispatch.h"
@@ -43,6 +44,9 @@
 /* The properties that complete_properties adds take at most this much. */
 #define BROKER_PROPERTIES_BYTES 288u
 
+/* Known properties that a message of a batch needs no further check for, and that do not change how it is stored. */
+#define ORDINARY_PROPERTIES (1u << KNOWN_UNIQ_KEY | 1u << KNOWN_SHARDING_KEY | 1u << KNOWN_DURABILITY)
+
 /* Room for a message's properties after each step that rewrites them. */
 struct texts {
     uint8_t bound[MESSAGE_PROPERTIES_MAX], complete[MESSAGE_PROPERTIES_MAX], buried[MESSAGE_PROPERTIES_MAX];
@@ -65,6 +69,8 @@ struct send {
     struct throttle_permit permit;
     uint32_t count; /* The number of messages. */
     bool is_dead_letter;
+    /* batch_is_good sets this: the messages are stored with their own properties and one header. */
+    bool is_uniform;
 };
 
 /* Returns false, as do all checks below when they have refused the request. */
@@ -408,19 +414,26 @@ static dl_pos_t position_of_repeated(const struct front *f, const struct send_re
 /* Returns the ids of all messages, separated by commas. */
 static struct buf *batch_ids(const struct front *f, const struct send_result *r)
 {
-    struct bld out = bld_of(BATCH_MESSAGES_MAX * (MESSAGE_ID_CHARS + 1));
+    char first[MESSAGE_ID_CHARS + 1];
+    message_id_format(&f->store_host, r->position, first);
+    first[MESSAGE_ID_CHARS] = ',';
     const uint8_t *messages = (const uint8_t *)r->messages.p;
+    size_t most = MIN(r->messages.len / COMPACT_FIXED_BYTES, BATCH_MESSAGES_MAX);
+    struct buf *ids = buf_new(most * (MESSAGE_ID_CHARS + 1));
+    char *id = (char *)ids->data;
     for (uint32_t at = 0, index = 0; at < r->messages.len; at += get_be32(messages + at), index++) {
-        char id[MESSAGE_ID_CHARS + 1];
+        ENSURE(index < most);
         dl_pos_t position = r->position + at;
         if (r->repeated)
             position = position_of_repeated(f, r, index, position);
-        message_id_format(&f->store_host, position, id);
-        if (at > 0)
-            bld_bytes(&out, ",", 1);
-        bld_bytes(&out, id, MESSAGE_ID_CHARS);
+        /* An id ends with its position, and only the digits that differ from the first are written. */
+        uint32_t digits = (uint32_t)(64 - __builtin_clzll((position ^ r->position) | 1) + 3) / 4;
+        memcpy(id, first, sizeof first);
+        hex_put(id + MESSAGE_ID_CHARS - digits, position, digits);
+        id += sizeof first;
     }
-    return bld_take(&out);
+    ids->len = (uint32_t)(id - 1 - (char *)ids->data);
+    return ids;
 }
 
 /* Clients want the queue that they asked for, and the handle with which they can recall a timer. */
@@ -615,7 +628,7 @@ static void propose_dead_letter(struct send *s, const struct known_properties *k
 
 /* A received message that is sent again has its old id, and is no repetition. Its entry does not show that it was
  * received, so the request cannot be remade from it. */
-static void clean_if_received(struct send *s, struct known_properties *known)
+static inline void clean_if_received(struct send *s, struct known_properties *known)
 {
     if (!received_is_sent_again(&s->in, known))
         return;
@@ -674,6 +687,22 @@ static void send_one(struct send *s)
 
 /* ---- a batch: one entry, all messages in one queue, consecutive offsets ---- */
 
+struct buf *send_batch_of_entry(const struct pending *p)
+{
+    struct str messages =
+        entry_messages(p->proposal.kind, (const uint8_t *)p->proposal.body.p, p->proposal.body.len);
+    if (get_be32(messages.p) == messages.len)
+        return NULL;
+    struct bld body = bld_of(messages.len);
+    struct message m;
+    for (size_t at = 0; at < messages.len; at += m.total_size) {
+        ENSURE(compact_decode_either((const uint8_t *)messages.p + at, messages.len - at, &m) == 0);
+        batch_put(&body, m.flag, m.properties, m.body);
+    }
+    ENSURE(!body.full);
+    return bld_take(&body);
+}
+
 bool send_add_batch_scope(const struct send_request *in, struct str *properties, uint8_t *text)
 {
     struct str scope =
@@ -687,6 +716,13 @@ bool send_add_batch_scope(const struct send_request *in, struct str *properties,
     return rc == 0 && !w.full;
 }
 
+/* RocketMQ's format is called by name, so that the compiler can inline it. */
+static inline int next_part(const struct send *s, struct rd *left, struct message *part)
+{
+    return s->in.batch_next == message_batch_next ? message_batch_next(left, part)
+                                                  : s->in.batch_next(left, part);
+}
+
 /* Reads the properties that count for a message of the batch. Returns false if they do not fit. */
 static inline bool read_part(struct send *s, struct str properties, struct known_properties *known)
 {
@@ -697,68 +733,112 @@ static inline bool read_part(struct send *s, struct str properties, struct known
            batch_properties_add(&s->texts->inherited, &known->text, s->texts->buried);
 }
 
+/* False: a message of the batch asks for what cannot be, and the request was answered. */
+__attribute__((noinline)) static bool
+is_allowed_in_batch(struct send *s, const struct known_properties *known, bool was_compressed)
+{
+    struct delay delay;
+    if (was_compressed && known_has(known, KNOWN_DISPATCH)) /* Access control has not seen the names. */
+        return refuse(s, RC_MESSAGE_ILLEGAL,
+                      "a batch that is compressed as a whole cannot have " PROP_DISPATCH);
+    if (!s->in.has_copies && (delay_read(s->sending->delays, s->f->settings->timer_max_s, known,
+                                         s->m.store_ms, &delay, NULL) != 0 ||
+                              delay.due_ms > 0 || is_half(known, 0)))
+        return refuse(s, RC_MESSAGE_ILLEGAL, "delayed and transaction messages cannot be sent in a batch");
+    if (!s->in.has_copies && known_has(known, KNOWN_PRIORITY))
+        return refuse(s, RC_MESSAGE_ILLEGAL, UNSUPPORTED_BATCH_PRIORITY);
+    return is_supported(s, known) && (!dispatch_flag(s, known) || may_dispatch(s, known, false));
+}
+
 /* Look at all elements; false when the request was answered: the body is malformed, or one asks for what cannot be. */
-static bool batch_is_good(struct send *s, bool was_compressed)
+__attribute__((flatten, noinline)) static bool batch_is_good(struct send *s, bool was_compressed)
 {
     struct rd left = rd_of(s->in.body.p, s->in.body.len);
+    s->is_uniform = !s->in.has_copies && s->texts->inherited.count == 0;
     for (uint32_t count = 1; rd_left(&left) > 0; count++) {
-        struct message part = {0};
-        if (s->in.batch_next(&left, &part) || count > BATCH_MESSAGES_MAX)
+        struct message part;
+        if (next_part(s, &left, &part) || count > BATCH_MESSAGES_MAX)
             return refuse(s, RC_MESSAGE_ILLEGAL,
                           "batch body is malformed or has over %u messages (at message %u)",
                           BATCH_MESSAGES_MAX, count);
         struct known_properties known;
-        struct delay delay;
         if (!read_part(s, part.properties, &known)) {
             refuse_size(s);
             return false;
         }
-        if (was_compressed && known_has(&known, KNOWN_DISPATCH)) /* Access control has not seen the names. */
-            return refuse(s, RC_MESSAGE_ILLEGAL,
-                          "a batch that is compressed as a whole cannot have " PROP_DISPATCH);
-        if (!s->in.has_copies && (delay_read(s->sending->delays, s->f->settings->timer_max_s, &known,
-                                             s->m.store_ms, &delay, NULL) != 0 ||
-                                  delay.due_ms > 0 || is_half(&known, 0)))
-            return refuse(s, RC_MESSAGE_ILLEGAL,
-                          "delayed and transaction messages cannot be sent in a batch");
-        if (!s->in.has_copies && known_has(&known, KNOWN_PRIORITY))
-            return refuse(s, RC_MESSAGE_ILLEGAL, UNSUPPORTED_BATCH_PRIORITY);
-        if (!is_supported(s, &known) || !leaves_room_for_retries(s, &known) || !find_durability(s, &known))
-            return false;
-        if (dispatch_flag(s, &known) && !may_dispatch(s, &known, false))
+        bool is_ordinary = !(known.present & ~ORDINARY_PROPERTIES);
+        if ((!is_ordinary && !is_allowed_in_batch(s, &known, was_compressed)) ||
+            !leaves_room_for_retries(s, &known) || !find_durability(s, &known))
             return false;
         if (part.body.len == 0)
             return refuse(s, RC_MESSAGE_ILLEGAL, "the message body length is zero (message %u of the batch)",
                           count);
+        if (!is_ordinary || !known_has(&known, KNOWN_UNIQ_KEY) || known.text.p != part.properties.p ||
+            part.flag != 0)
+            s->is_uniform = false;
         s->count = count;
     }
     return true;
 }
 
-/* Append the batch's messages to `out`; false when one is over a limit. s->m has what they share. */
+/* Appends one message of the batch to `out`; false when it is over a limit. s->m has what they share. */
+static bool encode_part(struct send *s, const struct message *part, struct bld *out)
+{
+    struct known_properties known;
+    if (!read_part(s, part->properties, &known))
+        return false;
+    s->m.flag = part->flag;
+    s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, &known);
+    s->m.body = part->body;
+    s->m.born_ms = s->in.has_copies ? part->born_ms : s->m.born_ms;
+    struct new_message message = build_message(s, &known);
+    uint8_t *room = message.size > 0 ? bld_room(out, message.size) : NULL;
+    if (!room)
+        return false;
+    new_message_encode(&message, false, room);
+    s->m.prepared_offset = 0;
+    return true;
+}
+
+/* Appends all messages. Those of a uniform batch copy the header of the first, where both are compact. Only if all do
+ * can the request be remade from the entry, because then that has the sender's properties and no others. */
 static bool encode_batch(struct send *s, struct bld *out)
 {
     struct rd left = rd_of(s->in.body.p, s->in.body.len);
-    for (bool is_first = true; rd_left(&left) > 0; is_first = false) {
-        struct message part = {0};
-        ENSURE(s->in.batch_next(&left, &part) == 0);
-        if (is_first && !send_add_batch_scope(&s->in, &part.properties, s->texts->bound))
+    struct message part;
+    ENSURE(next_part(s, &left, &part) == 0);
+    size_t own_len = part.properties.len;
+    if (!send_add_batch_scope(&s->in, &part.properties, s->texts->bound) || !encode_part(s, &part, out))
+        return false;
+    bool has_model = s->is_uniform && compact_is(out->b->data + DL_RECORD_HEAD);
+    if (s->count == 1 || part.properties.len != own_len)
+        s->in.remake = NULL;
+    while (rd_left(&left) > 0) {
+        ENSURE(next_part(s, &left, &part) == 0);
+        size_t size =
+            has_model ? compact_size_like(out->b->data + DL_RECORD_HEAD, part.properties, part.body) : 0;
+        uint8_t *room = size > 0 ? bld_room(out, size) : NULL;
+        if (room) {
+            compact_encode_like(out->b->data + DL_RECORD_HEAD, part.properties, part.body, size, room);
+            continue;
+        }
+        s->in.remake = NULL;
+        if (!encode_part(s, &part, out))
             return false;
-        struct known_properties known;
-        if (!read_part(s, part.properties, &known))
-            return false;
-        s->m.flag = part.flag;
-        s->m.sys_flag = (s->m.sys_flag & ~SYS_DISPATCH) | dispatch_flag(s, &known);
-        s->m.body = part.body;
-        s->m.born_ms = s->in.has_copies ? part.born_ms : s->m.born_ms;
-        struct new_message message = build_message(s, &known);
-        uint8_t *room = message.size > 0 ? bld_room(out, message.size) : NULL;
-        if (!room)
-            return false;
-        new_message_encode(&message, false, room);
-        s->m.prepared_offset = 0;
     }
     return true;
+}
+
+/* Returns a builder for the batch's entry, with room for its messages in the compact form. */
+static struct bld begin_entry(const struct send *s)
+{
+    size_t max_bytes = level_limits(state_level(s->f->state))->record_bytes;
+    size_t growth = COMPACT_FIXED_BYTES - BATCH_PART_BYTES + s->in.topic.len + s->texts->inherited.bytes +
+                    strlen(s->f->settings->region_id) + strlen(s->f->settings->cluster_name);
+    struct bld out = {buf_new(MIN(DL_RECORD_HEAD + s->in.body.len + s->count * growth, max_bytes)), max_bytes,
+                      false};
+    memset(bld_room(&out, DL_RECORD_HEAD), 0, DL_RECORD_HEAD);
+    return out;
 }
 
 static bool prepare_copies(struct send *s)
@@ -795,10 +875,10 @@ static void propose_batch(struct send *s, bool was_compressed)
     }
     if ((s->in.has_copies && !prepare_copies(s)) || !batch_is_good(s, was_compressed))
         return;
-    struct bld out = bld_of(level_limits(state_level(s->f->state))->record_bytes);
-    memset(bld_room(&out, DL_RECORD_HEAD), 0, DL_RECORD_HEAD);
+    struct bld out = begin_entry(s);
     if (encode_batch(s, &out)) {
-        propose_entry(s, durability_prepare(s->req->kept, s->durability), bld_take(&out), NULL);
+        propose_entry(s, durability_prepare(s->req->kept, s->durability), bld_take(&out),
+                      was_compressed ? NULL : s->in.remake);
     } else {
         refuse_size(s);
         bld_drop(&out);

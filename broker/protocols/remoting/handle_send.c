@@ -59,14 +59,20 @@ bool send_decode(const struct request *req, struct send_request *in)
     return true;
 }
 
-/* Encodes the request for a message that was not stored, so that it can wait or go to the next leader. */
+/* Encodes the request for a send that was not stored, so that it can wait or go to the next leader. */
 static struct buf *ask_again(const struct pending *p)
 {
     uint8_t text[MESSAGE_PROPERTIES_MAX];
     struct send_request in = send_request_of_entry(p, text);
+    struct buf *batch = send_batch_of_entry(p);
+    if (batch) {
+        in.body = buf_str(batch);
+        in.properties = STR("");
+    }
     struct remoting_out out;
     struct buf *frame;
-    remoting_request(&out, p->reply.form, SEND_MESSAGE_V2, p->reply.opaque, p->reply.oneway);
+    remoting_request(&out, p->reply.form, batch ? SEND_BATCH_MESSAGE : SEND_MESSAGE_V2, p->reply.opaque,
+                     p->reply.oneway);
     out.flag |= (int32_t)(p->chain << REMOTING_CHAIN_SHIFT);
     if (p->logical.is_set) {
         in.queue_id = p->logical.queue_id;
@@ -81,6 +87,7 @@ static struct buf *ask_again(const struct pending *p)
                                                 .reconsume_times = in.reconsume_times,
                                                 .born_ms = in.born_ms});
     ENSURE(remoting_encode(&out, in.body.p, in.body.len, &frame) == 0);
+    buf_unref(batch);
     return frame;
 }
 

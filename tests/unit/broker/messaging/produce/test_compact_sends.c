@@ -1,6 +1,7 @@
 /* test_compact_sends.c - from LEVEL_COMPACT on small messages take less of the log, and no client can tell. */
 #define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/state/migration/migration.h"
+#include "common/protocol/added_properties.h"
 #include "common/protocol/lite.h"
 #include "tests/unit/broker/process/backlog_rig.h"
 #include "tests/unit/broker/process/clocked_rig.h"
@@ -176,6 +177,67 @@ START_TEST(a_large_message_behind_a_compact_one_is_sealed)
 }
 END_TEST
 
+/* A batch's second message, and its own properties. Only the first request is remade from its entry. */
+static const struct {
+    const char *properties, *header;
+    int32_t flag;
+    size_t body_bytes;
+} middles[] = {
+    {"UNIQ_KEY\1B2\2TAGS\1a", "", 0, 300},
+    {"UNIQ_KEY\1B2\2", "", 0, 5000},
+    {"UNIQ_KEY\1B2\2", "", 7, 1},
+    {"UNIQ_KEY\1B2\2MSG_REGION\1other\2", "", 0, 1},
+    {"UNIQ_KEY\1B2\2", "traceparent\1x\2", 0, 1},
+    {"UNIQ_KEY\1B2\2", PROP_DEDUP_SCOPE "\1x\2", 0, 1},
+};
+
+static void ask_batch(int middle)
+{
+    static const char body[5000];
+    struct bld batch = bld_of(2 * sizeof body);
+    batch_put(&batch, 0, STR("UNIQ_KEY\1B1\2"), STR("one"));
+    batch_put(&batch, middles[middle].flag, str_of(middles[middle].properties),
+              (struct str){body, middles[middle].body_bytes});
+    batch_put(&batch, 0, STR("UNIQ_KEY\1B3\2KEYS\1k\2"), STR("three"));
+    rig_again(ASKED);
+    rig_ask_body(ASKED, SEND_BATCH_MESSAGE, buf_str(batch.b), "b", "T", "e", "0", "f", text(MESSAGE_BY_BODY),
+                 "g", "1234", "i", middles[middle].header, NULL);
+    bld_drop(&batch);
+}
+
+/* The first batch is stored in RocketMQ's form, in which each message is encoded alone. */
+START_TEST(a_batch_that_starts_over_is_delivered_as_it_was_sent)
+{
+    begin_clocked_at(LEVEL_COMPACT - 1, 1);
+    ask_batch(_i);
+    succeeds(await_answer());
+    raise_level();
+    ask_batch(_i);
+    ck_assert_uint_eq(rig.pending_count, 1);
+    rig_role(true, SELF);
+    rig_lose(ERR_LOST);
+    ck_assert(!rig_answered(ASKED));
+    succeeds(await_answer());
+    char ids[3 * (MESSAGE_ID_CHARS + 1)];
+    for (uint32_t i = 0; i < 3; i++) {
+        char *id = ids + i * (MESSAGE_ID_CHARS + 1);
+        message_id_format(&rig.f.store_host, row_at(3 + i).position, id);
+        id[MESSAGE_ID_CHARS] = i < 2 ? ',' : 0;
+    }
+    expect_field(rig_answer(ASKED), "msgId", ids);
+    succeeds(pull("g", "T", 0, 0));
+    ck_assert_int_eq(rig_number(ASKED, "maxOffset"), 6);
+    for (uint32_t i = 0; i < 3; i++) {
+        struct str old = pulled_message(i), new = pulled_message(3 + i);
+        ck_assert_uint_eq(new.len, old.len);
+        ck_assert_mem_eq(new.p, old.p, MESSAGE_QUEUE_OFFSET_AT);
+        ck_assert_mem_eq(new.p + MESSAGE_POSITION_AT + 8, old.p + MESSAGE_POSITION_AT + 8,
+                         new.len - MESSAGE_POSITION_AT - 8);
+    }
+    end_clocked();
+}
+END_TEST
+
 static void keep_code(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)e;
@@ -211,6 +273,7 @@ int main(void)
     tcase_add_loop_test(tc, apply_refuses_the_form_below_its_level_and_for_light_queues, 0, 3);
     tcase_add_loop_test(tc, a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first, 0, 2);
     tcase_add_test(tc, a_large_message_behind_a_compact_one_is_sealed);
+    tcase_add_loop_test(tc, a_batch_that_starts_over_is_delivered_as_it_was_sent, 0, COUNT(middles));
     suite_add_tcase(suite, tc);
     return rig_main(suite);
 }
