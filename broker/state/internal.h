@@ -383,8 +383,8 @@ void outcome_set(struct state *s, uint64_t queue_offset, enum half_outcome outco
 /* ---- repeats.c ---- */
 /* To be called before messages are stored: did the same ones come before? True: they must not be stored again, and the
  * result now says where they lie. Else they are remembered, if their sender wants that, at the place that the result
- * names. `m`: the first message of the entry; `all`: a summary of each, or NULL. `t`: the topic to which they were sent,
- * though they may wait in another one. `half`: of a transaction. */
+ * names. `m`: the first message of the entry; `all`: a summary of each, or NULL. `t`: the topic to which they were
+ * sent, though they may wait in another one. `half`: of a transaction. */
 bool repeat_found(struct state *s, const struct entry *e, const struct message *m,
                   const struct message_summary *all, const struct topic_rec *t, bool half);
 /* False: repeat_found will not find these messages, nor will they make it find later ones. That holds as long as it is
