@@ -661,6 +661,26 @@ static int set_direct_rule(struct plan *p, struct step *s, const struct json *ru
     return rc;
 }
 
+/* All groups get the first one's rule. What a group that is down allows is unknown. */
+int accounts_check_additions(const struct plan *first, const struct plan *p, struct err *err)
+{
+    const struct json *entry = json_get_bool(p->args, "adds", false) ? json_first(p->args, "rules") : NULL;
+    const struct cluster_member *absent = members_first_absent(p->context.members);
+    for (uint32_t i = 0; entry && json_get(entry, "decision"); i++, entry = entry->next) {
+        const struct step *s = &p->steps[i];
+        struct rule named = {0}, sum;
+        bool differs = strcmp(s->after, first->steps[i].after) != 0;
+        bool allows_more = parse_rule(entry, json_get_str(entry, "policyType"), &named, err) == 0 &&
+                           accounts_rule_of(s->after, &sum) && sum.allows && sum.actions != named.actions;
+        if (differs || (absent && allows_more))
+            return err_set(err, ERR_INVALID,
+                           "nothing was changed: %s %s rule for %s; name all the actions that it shall have",
+                           differs ? s->broker : absent->group.name,
+                           differs ? "has another" : "is down, and may have another", key_of(s).resource.p);
+    }
+    return 0;
+}
+
 int preview_direct_rules(struct plan *p, struct err *err)
 {
     ENSURE(p->context.target);

@@ -23,6 +23,8 @@ plan_preview preview_delete_rule; /* subject, and a rule of which only policyTyp
 /* subject, rules [updates] [adds]. A rule without a decision is deleted, and {} deletes all. With adds, a rule keeps
  * the actions of the present one for its resource. If one rule cannot say both, the change is refused. */
 plan_preview preview_direct_rules;
+/* Refuses a plan with adds if sharing it could change an action that was not named. `first` is the first group's. */
+int accounts_check_additions(const struct plan *first, const struct plan *p, struct err *err) MUSTCHECK;
 
 /* Sets `after` to `before` with these settings, which may be NULL. An empty password leaves the present one. */
 int accounts_change_user(struct step *s, const struct json *settings, struct str password,

@@ -1,6 +1,7 @@
 /* runner.c - makes, shows, applies and shares the plans of one change; see runner.h. */
 #include "admin/plans/runner.h"
 
+#include "admin/plans/accounts.h"
 #include "admin/plans/sharing.h"
 #include "common/auth/credentials.h"
 #include "common/base/mem.h"
@@ -105,6 +106,10 @@ static int plan_targets(struct runner *r, struct err *err)
     r->part_count = r->targets->broker_count + r->members.count;
     r->parts = mem_new(r->part_count, sizeof *r->parts);
     int rc = each_target(r, plan_target, err);
+    uint32_t at = 0;
+    for (const struct plan *first = runner_next_plan(r, &at), *p = first; p && rc == 0;
+         p = runner_next_plan(r, &at))
+        rc = accounts_check_additions(first, p, err);
     return rc != 0 ? rc : plan_absent(r, err);
 }
 

@@ -267,6 +267,23 @@ def rules_add_up_and_none_is_dropped_unasked(root):
     assert not rules()
 
 
+def an_added_action_brings_no_other_to_a_broker_group(root):
+    cluster = closed_cluster(root, "ab")
+    user = ShellUser(root, NAMESRV_ADDR=NAMESRV, LEDGERMQ_ACCESS_KEY_FILE=write_key(f"{root}/key", ADMIN))
+    user.admin("user create shop --password the-first-secret")
+    user.admin(f"createAcl {at(cluster, 'a')} -s User:shop -r Topic:T -a Pub -d Allow")
+    user.admin(f"createAcl {at(cluster, 'b')} -s User:shop -r Topic:Secret -a Pub -d Deny")
+    before = user.value("user describe shop")["rules"]
+    for line in "allow shop -t T -a Sub", "deny shop -t New,Secret -a Sub":
+        assert "b has another rule" in user.admin(f"user {line}", 1), line
+    assert user.value("user describe shop")["rules"] == before
+    user.admin("user deny shop -t Secret -a Pub,Sub")
+    kill(cluster, "b")
+    assert "b is down" in user.admin("user allow shop -t T -a Sub", 1)
+    for line in "allow shop -t T -a Pub,Sub", "deny shop -t Secret -a Get", "revoke shop -t T":
+        user.admin(f"user {line}")
+
+
 @long_case
 def without_an_address_only_a_development_broker_is_used(root):
     user, nameserver = ShellUser(root), Daemon(root, "mqnamesrv", 9876, kvConfigPath=f"{root}/kv.json").start()
@@ -283,6 +300,6 @@ if __name__ == "__main__":
     TESTS = (the_page_works, each_broker_group_keeps_what_is_not_named, wrong_input_changes_nothing, deletions_are_judged,
              an_interrupted_creation_is_finished, a_reset_takes_all_topics_and_can_be_undone,
              a_group_that_is_down_follows, one_of_several_clusters_must_be_named, users_keep_what_is_not_named,
-             a_terminal_gets_the_words_of_the_console,
+             a_terminal_gets_the_words_of_the_console, an_added_action_brings_no_other_to_a_broker_group,
              rules_add_up_and_none_is_dropped_unasked, without_an_address_only_a_development_broker_is_used)
     sys.exit(run([(test.__name__, test) for test in TESTS]))
