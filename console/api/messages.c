@@ -218,9 +218,14 @@ static int search(struct page *page, bool scans, struct err *err)
     page->method = "scan";
     if (scans && !b->filter.topic)
         return err_set(err, ERR_INVALID, "a topic is wanted, or a key");
+    struct missing absent = {0}; /* A group that the route lacks may be back when the page ends. */
+    missing_add_absent(&absent, b->site, b->filter.topic);
     int rc = scans ? browse_queues(b, err) : search_by_key(page, err);
-    if (strcmp(page->method, "offsetId") != 0)
-        missing_add_absent(&b->missing, b->site, b->filter.topic);
+    if (strcmp(page->method, "offsetId") == 0)
+        return rc;
+    missing_add_absent(&absent, b->site, b->filter.topic);
+    for (uint32_t i = 0; i < absent.count; i++)
+        missing_add(&b->missing, absent.at[i].broker, &absent.at[i].why);
     return rc;
 }
 

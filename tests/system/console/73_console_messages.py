@@ -8,14 +8,15 @@ import os
 import random
 import signal
 import socket
+import subprocess
 import sys
 import zlib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import console  # noqa: E402
 import post  # noqa: E402
-from brokers import run, until  # noqa: E402
-from mqadmin import admin, value  # noqa: E402
+from brokers import WAIT_S, freeze, run, until  # noqa: E402
+from mqadmin import MQADMIN, NAMESRV, admin, value  # noqa: E402
 from post import HOSTILE, SCRIPT, Post, routed  # noqa: E402
 
 BODY_MAX, COMPRESSED = 4 << 20, 1
@@ -305,6 +306,20 @@ def check_dead_broker(api, replica, root):
     assert "copies" in api.get(f"/messages/{there[0]}/life")["unknownCodes"]
 
 
+def check_returning_broker(api, slow, dead):
+    """A group that comes back while a search waits for another is either searched or named."""
+    freeze(slow.process)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        page = pool.submit(api.get, "/messages", topic="Orders", limit=500)
+        found = pool.submit(subprocess.run, [MQADMIN, "message", "find", "Orders", "-n", NAMESRV],
+                            capture_output=True, text=True, timeout=WAIT_S)
+        dead.start()
+        routed("Orders", 2)
+        slow.process.send_signal(signal.SIGCONT)
+    assert "broker-b" in str(page.result()["rows"] + page.result()["missing"])
+    assert "broker-b" in found.result().stdout + found.result().stderr, found.result().stderr
+
+
 def messages_and_dead_letters(root):
     replicas = post.start(root)
     a, b = (Post(replica.port) for replica in replicas)
@@ -327,6 +342,7 @@ def messages_and_dead_letters(root):
     check_properties_and_delay(api)
     check_viewers(server, root)
     check_dead_broker(api, replicas[1], root)
+    check_returning_broker(api, *replicas)
     server.stop()
 
 

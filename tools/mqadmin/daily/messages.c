@@ -246,6 +246,7 @@ static int check_broker(const struct finder *f, struct err *err)
 static int search(struct finder *f, struct err *err)
 {
     struct browse *b = &f->browse;
+    add_absent_groups(f); /* One may return while the scan opens. */
     int rc = check_broker(f, err);
     if (rc == 0 && !b->filter.key)
         rc = browse_open(b, &f->scan, err);
