@@ -4,6 +4,7 @@
  *
  * The model knows nothing of records. It only tracks which of the operators' commands each group has heard of.
  */
+#include "broker/state/catalogue/identity.h"
 #include "broker/state/catalogue/shard_delta.h"
 #include "common/base/rng.h"
 #include "tests/lib/long_cases.h"
@@ -32,14 +33,17 @@ static struct model {
         uint32_t effects;
         uint64_t past;    /* Its group had heard of these. */
         uint64_t settled; /* All groups had these long before, though a restore may have lost them since. */
+        uint64_t epoch;   /* of its group's history */
     } events[SUBJECTS][64];
     uint32_t event_counts[SUBJECTS];
     struct knowledge settled;
+    struct knowledge renewals; /* These events are no commands; see allow_for_later_history. */
     struct site {
         struct knowledge knows;
         /* The event by which the group itself created or restored its topic, as a set. */
         uint64_t topic_origin;
         uint64_t limited; /* It met these events of the user while it joined with a user of its own. */
+        uint64_t renewed; /* its own renewals of the user */
         bool side;        /* of the partition */
         dl_index_t backup;
         struct knowledge backup_knows;
@@ -63,8 +67,12 @@ static uint64_t add_event(const struct member *g, enum subject subject, uint32_t
 {
     uint32_t i = m.event_counts[subject]++;
     ENSURE(i < 64);
-    m.events[subject][i] =
-        (struct event){g, is_shared, effects, site_of(g)->knows.of[subject], m.settled.of[subject]};
+    m.events[subject][i] = (struct event){g,
+                                          is_shared,
+                                          effects,
+                                          site_of(g)->knows.of[subject],
+                                          m.settled.of[subject],
+                                          author_epoch(state_catalogue_author(g->state))};
     site_of(g)->knows.of[subject] |= bit(i);
     return bit(i);
 }
@@ -117,14 +125,35 @@ static bool joins_with_limited_user(const struct member *g)
     return false;
 }
 
+/* Files that are set back to before a restore equal those of an original that was down during a drill, and the other
+ * members hold the same records in both cases. A drill must change nothing, so the group drops what that history did
+ * for it alone, even a revocation. It also writes its own records again, which no earlier command has seen. */
+static void allow_for_later_history(struct member *g, uint64_t noted_before)
+{
+    uint64_t own = author_epoch(state_catalogue_author(g->state)),
+             noted = state_identity(g->state)->other_epoch;
+    for (uint32_t i = 0; i < m.event_counts[USER]; i++) {
+        struct event *e = &m.events[USER][i];
+        if (site_of(g)->knows.of[USER] & bit(i) && e->by == g && !e->is_shared && e->epoch > own &&
+            e->epoch <= noted)
+            e->effects &= ~(uint32_t)(DELETES | SETS | REVOKES);
+    }
+    if (noted != noted_before) {
+        site_of(g)->renewed |= add_event(g, USER, 0, false);
+        m.renewals.of[USER] |= site_of(g)->renewed;
+    }
+}
+
 static void deliver(struct member *g, const struct response *response)
 {
     if (joins_with_limited_user(g))
         site_of(g)->limited |= response->knows.of[USER] & ~site_of(g)->knows.of[USER];
     uint32_t uid = topic_on(g) ? topic_on(g)->uid : 0;
+    uint64_t noted = state_identity(g->state)->other_epoch;
     ENSURE(merge(g, response->shards));
     for (enum subject subject = 0; subject < SUBJECTS; subject++)
         site_of(g)->knows.of[subject] |= response->knows.of[subject];
+    allow_for_later_history(g, noted);
     check_access(g);
     if (uid != 0 && (!topic_on(g) || topic_on(g)->uid != uid)) {
         law(binding(g, TOPIC, DELETES) != 0 && are_followed(g, TOPIC, site_of(g)->topic_origin, DELETES), g,
@@ -186,11 +215,11 @@ static void pull_and_check(struct member *g, const struct member *from)
 /* Returns the number of the event that was for the cluster and followed all others, or -1. */
 static int last_word(enum subject subject)
 {
-    uint64_t all = 0;
+    uint64_t renewals = m.renewals.of[subject], all = renewals;
     for (const struct site *site = m.sites; site < m.sites + GROUPS; site++)
         all |= site->knows.of[subject];
     for (uint32_t i = 0; i < m.event_counts[subject]; i++)
-        if (m.events[subject][i].is_shared && (m.events[subject][i].past | bit(i)) == all)
+        if (m.events[subject][i].is_shared && (m.events[subject][i].past | bit(i) | renewals) == all)
             return (int)i;
     return -1;
 }
@@ -202,7 +231,9 @@ static void check_settled(const struct member *g)
     const struct account *a = user_on(g, "u");
     const struct quota *q = state_quota(g->state, STR("Topic:T"));
     law(!(effects & DELETES) || !a, g, "a user's deletion has not arrived");
-    law(!(effects & CREATES) || (a && a->enabled), g, "a new user has not arrived");
+    /* A renewed password conflicts with one that had not seen it, which disables the user. */
+    bool is_contested = user >= 0 && site_of(g)->renewed & ~m.events[USER][user].past;
+    law(!(effects & CREATES) || (a && (a->enabled || is_contested)), g, "a new user has not arrived");
     law(!(effects & SETS) || !a || strtol(a->secret, NULL, 10) == user, g, "a password has not arrived");
     law(!(effects & GRANTS) || !a || a->rule_count == 1 || (user >= 0 && site_of(g)->limited & bit(user)), g,
         "a rule has not arrived");
@@ -469,6 +500,9 @@ int main(void)
                         seeds ? (int)strtol(seeds, NULL, 10) : SEEDS);
     tcase_add_loop_test(tc, merges_give_the_same_in_any_order, 0, SEEDS / 10);
     tcase_add_loop_test(tc, a_late_delta_gives_the_same_as_the_whole_shard, 0, SEEDS / 10);
+    static const int set_back_past_a_restore[] = {652, 1061, 2447, 2686};
+    for (const int *seed = set_back_past_a_restore; seed < set_back_past_a_restore + 4; seed++)
+        tcase_add_loop_test(tc, the_laws_hold_and_tombstones_go, *seed, *seed + 1);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }
