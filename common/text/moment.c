@@ -12,8 +12,9 @@
 #include "common/base/clock.h"
 #include "common/text/spelling.h"
 
-#define FORMS \
-    "10m (ago), 2026-12-27 08:00:00, the same with Z or +08:00, or seconds or ms since 1970 are wanted"
+#define FORMS                                                                     \
+    "beginning, end, 10m (ago), 2026-12-27 08:00:00, the same with Z or +08:00, " \
+    "or seconds or ms since 1970 are wanted"
 #define EARLIEST_MAX_MS 1000 /* scripts write 0 or 1 for "from the beginning" */
 #define HOUR_S          3600
 #define DAY_S           86400

@@ -116,7 +116,9 @@ void help_options(const struct admin_verb *v)
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
         takes_time |= strstr(o->name, "imestamp") || strstr(o->meaning, "this time");
         printf(o->letter ? " -%c," : "    ", o->letter);
-        printf("--%-24s %s%s\n", o->name, admin_option_meaning(o), required(o));
+        printf("--%-24s %s%s", o->name, admin_option_meaning(o), required(o));
+        const char *alias = admin_option_alias(v, o);
+        printf(alias != o->name && strchr(name, ' ') ? " (also --%s)\n" : "\n", alias);
     }
     if (takes_time)
         puts(TIME_FORMS);

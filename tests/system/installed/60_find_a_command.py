@@ -70,6 +70,18 @@ def errors_name_what_was_typed(root):
     for typed in "group describe", "groupDescribe":
         assert f"mqadmin: {typed}: the group is missing" in user.admin(typed, 2)
         assert f"mqadmin: {typed}: " in user.admin(f"{typed} G", 1)
+    for typed, cause in (("dlq list", "the group is missing"), ("user allow", "the user is missing"),
+                         ("user allow U", "--actions is missing"), ("message describe 7F00", "after the topic"),
+                         ("dlqList", "-g (consumerGroup) is missing"), ("removeReplica --broker a", "has no option")):
+        assert cause in user.admin(typed, 2), typed
+
+
+def short_commands_share_their_option_names(root):
+    user = ShellUser(root, NAMESRV_ADDR=NAMESRV)
+    for typed in ("dlq list --group G --tag a --count 3", "dlq resend G --id 7F00", "message find T --broker a --queue 0",
+                  "tail T --exit --broker a --queue 0", "topic route T", "topic status T", "message life 7F00"):
+        assert NAMESRV in user.admin(typed, 1), typed  # It has got as far as asking the nameserver, which is not there.
+    assert "(also --since)" in user.admin("dlq list -h")
 
 
 def completion_knows_names(root):
@@ -94,5 +106,5 @@ def completion_knows_names(root):
 
 if __name__ == "__main__":
     TESTS = (help_begins_with_one_screen, every_subcommand_has_an_example_that_parses, near_misses_get_a_suggestion,
-             errors_name_what_was_typed, completion_knows_names)
+             errors_name_what_was_typed, short_commands_share_their_option_names, completion_knows_names)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

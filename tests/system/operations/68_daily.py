@@ -89,7 +89,7 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
         assert offsets() == after, line
     for line, cause in (("G", "--to"), ("G --to end --offset 1", "--to"), ("G --offset 1", "--queue"),
                         ("Typo --to end", "--topic"), ("G --to end --queue 0", "--broker"),
-                        ("G --to soon", "--to soon is no time"),
+                        ("G --to soon", "--to soon is no time: beginning, end"), ("G --to 5", "--offset"),
                         ("Typo --to end --topic T", "Typo"), ("G --to end --topic ''", "topic")):
         assert cause in user.admin(f"group reset {line}", 1), line
     assert offsets() == [0, 3]
@@ -100,6 +100,8 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
         assert line.startswith("group ") and "dry run" in user.admin(line), line
     assert "mqadmin group " not in user.admin("backlog G")
     assert "no running broker has the group Typo" in user.admin("group lag Typo")
+    assert "--since soon is no time" in user.admin("dlq list G --since soon", 1)
+    assert "--until is before --since" in user.admin("dlq list G --since 1h --until 2h", 1)
 
 
 def a_terminal_gets_the_words_of_the_console(root):

@@ -67,6 +67,18 @@ bool admin_same_name(struct str word, const char *name)
     return word.len == strlen(name) && strncasecmp(word.p, name, word.len) == 0;
 }
 
+const char *admin_option_alias(const struct admin_verb *v, const struct admin_option *o)
+{
+    static const char *const aliases[][2] = {
+        {"beginTimestamp", "since"}, {"endTimestamp", "until"}, {"consumerGroup", "group"}, {"msgId", "id"},
+        {"messageNumber", "count"},  {"subExpression", "tag"},  {"queueId", "queue"}};
+    for (size_t i = 0; i < sizeof aliases / sizeof aliases[0]; i++)
+        if (strcmp(o->name, aliases[i][0]) == 0)
+            return aliases[i][1];
+    /* In a change such as removeReplica, --broker could be meant as one replica. */
+    return strcmp(o->name, "brokerName") == 0 && !(v->flags & VERB_CHANGES) ? "broker" : o->name;
+}
+
 const struct admin_option *admin_find_option(const struct admin_verb *v, struct str word)
 {
     if (str_is(word, "-bn")) /* RocketMQ has short options of two letters. */
@@ -81,11 +93,11 @@ const struct admin_option *admin_find_option(const struct admin_verb *v, struct 
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++)
         if ((word.len == 2 && word.p[0] == '-' && word.p[1] == o->letter) ||
             (str_starts(word, "--") && admin_same_name((struct str){word.p + 2, word.len - 2}, o->name)))
-            break;
-    if (!o && (str_is(word, "--since") || str_is(word, "--until")))
-        return admin_find_option(v,
-                                 str_is(word, "--since") ? STR("--beginTimestamp") : STR("--endTimestamp"));
-    return o;
+            return o;
+    for (o = v->options; o->name && str_starts(word, "--"); o++)
+        if (admin_same_name((struct str){word.p + 2, word.len - 2}, admin_option_alias(v, o)))
+            return o;
+    return NULL;
 }
 
 const struct admin_option *admin_name_option(const struct admin_verb *v)
@@ -96,7 +108,7 @@ const struct admin_option *admin_name_option(const struct admin_verb *v)
     return NULL;
 }
 
-/* Returns the option that takes the next word without an option. If all have a value, it is the last, or else NULL. */
+/* Returns the first positional option that has no value yet, or else the last one. NULL: the verb has none. */
 static const struct admin_option *next_name_option(const struct admin *a)
 {
     const struct admin_option *found = NULL;
@@ -213,16 +225,21 @@ static int take_option(struct admin *a, const struct admin_option *o, const char
 static int check_complete(struct admin *a, struct err *err)
 {
     const struct admin_verb *v = a->verb;
-    for (const struct admin_option *o = v->options; o->name; o++) {
-        if (o->kind == OPT_NAME || !admin_option_is_required(o) || admin_has(a, o->letter))
-            continue;
-        if (o[1].kind == OPT_SHORTCUT && strchr(a->name, ' '))
-            return err_set(err, ERR_INVALID, "%s: give --%s or --%s", a->name, o->name, o[1].name);
-        return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", a->name, o->letter, o->name);
-    }
     const struct admin_option *name = admin_name_option(v);
     if (name && name->kind == OPT_NAME && str_of(admin_value(a, name->letter)).len == 0)
         return err_set(err, ERR_INVALID, "%s: the %s is missing", a->name, name->name);
+    for (const struct admin_option *o = v->options; o->name; o++) {
+        if (!admin_option_is_required(o) || admin_has(a, o->letter))
+            continue;
+        const char *alias = admin_option_alias(v, o);
+        if (!strchr(a->name, ' '))
+            return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", a->name, o->letter, o->name);
+        if (o[1].kind == OPT_SHORTCUT)
+            return err_set(err, ERR_INVALID, "%s: give --%s or --%s", a->name, alias, o[1].name);
+        return err_set(err, ERR_INVALID, "%s: %s%s is missing%s", a->name,
+                       admin_option_stands_alone(o) ? "the " : "--", alias,
+                       o->kind == OPT_SECOND_NAME && o != name ? "; it comes second, after the topic" : "");
+    }
     return 0;
 }
 
@@ -324,7 +341,7 @@ int admin_quantity(const struct admin *a, char letter, const char *unit, int64_t
 static const char *spell_option(const struct admin *a, char letter, char text[ADMIN_NAME_SIZE])
 {
     if (strchr(a->name, ' '))
-        snprintf(text, ADMIN_NAME_SIZE, "--%s", own_option(a, letter)->name);
+        snprintf(text, ADMIN_NAME_SIZE, "--%s", admin_option_alias(a->verb, own_option(a, letter)));
     else
         snprintf(text, ADMIN_NAME_SIZE, "-%c", letter);
     return text;
@@ -359,7 +376,9 @@ int admin_period(const struct admin *a, char begin_letter, int64_t *begin_ms, in
     int rc = admin_moment(a, begin_letter, 0, begin_ms, err);
     rc = rc != 0 ? rc : admin_moment(a, 'e', INT64_MAX, end_ms, err);
     if (rc == 0 && *end_ms < *begin_ms)
-        return err_set(err, ERR_INVALID, "endTimestamp is before beginTimestamp");
+        return err_set(err, ERR_INVALID,
+                       strchr(a->name, ' ') ? "--until is before --since"
+                                            : "endTimestamp is before beginTimestamp");
     return rc;
 }
 

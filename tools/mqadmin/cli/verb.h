@@ -125,6 +125,8 @@ struct admin_subject {
 const struct admin_option *admin_option_at(const struct admin_verb *v, uint32_t at);
 /* Returns the option that a word such as "-t" or "--topic" names, or NULL. */
 const struct admin_option *admin_find_option(const struct admin_verb *v, struct str word);
+/* Returns the short commands' name for an option of RocketMQ's, such as "since", or else its own. Both are accepted. */
+const char *admin_option_alias(const struct admin_verb *v, const struct admin_option *o);
 /* Returns the verb's first option whose value may stand alone, or NULL. */
 const struct admin_option *admin_name_option(const struct admin_verb *v);
 /* Verbs and long options may be written in any case. */

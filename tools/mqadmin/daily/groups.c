@@ -159,6 +159,8 @@ static const struct admin_verb lag_verb = {
      {'t', "topic", OPT_VALUE, "this topic only"},
      ONE_CLUSTER_OPTION}};
 
+#define SMALL_NUMBER_MAX 9999999 /* Eight digits may be a date. */
+
 static int reset_group(struct admin *a, struct err *err)
 {
     if (admin_has(a, 's') == admin_has(a, 'o'))
@@ -167,6 +169,10 @@ static int reset_group(struct admin *a, struct err *err)
         return err_set(err, ERR_INVALID, "--offset needs --topic, --broker and --queue");
     if (admin_has(a, 'q') && !(admin_has(a, 'b') && admin_has(a, 't')))
         return err_set(err, ERR_INVALID, "--queue needs --topic and --broker");
+    int64_t number; /* As a time, a small number would silently mean the beginning. */
+    if (admin_has(a, 's') && str_to_i64(str_of(admin_value(a, 's')), &number) && number > 0 &&
+        number <= SMALL_NUMBER_MAX)
+        return err_set(err, ERR_INVALID, "--to takes a time, such as -2h; give an offset with --offset");
     int rc = offsets_reset_topics(a, err);
     if (rc == ERR_NOT_FOUND && !admin_has(a, 't'))
         return err_set(err, rc, "%s; check its name, or give --topic", err->text);

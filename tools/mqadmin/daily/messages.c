@@ -213,10 +213,7 @@ static int read_options(struct finder *f, struct err *err)
     int64_t usual_count = f->output.is_terminal ? TERMINAL_HITS : INT64_MAX;
     int rc = admin_number(a, 'c', usual_count, 1, INT64_MAX, &f->hits_max, err);
     rc = rc != 0 ? rc : admin_number(a, 'i', -1, 0, INT32_MAX, &filter->queue_id, err);
-    rc = rc != 0 ? rc : admin_moment(a, 's', 0, &filter->begin_ms, err);
-    rc = rc != 0 ? rc : admin_moment(a, 'e', INT64_MAX, &filter->end_ms, err);
-    if (rc == 0 && filter->end_ms < filter->begin_ms)
-        return err_set(err, ERR_INVALID, "--until is before --since");
+    rc = rc != 0 ? rc : admin_period(a, 's', &filter->begin_ms, &filter->end_ms, err);
     struct content_query query = {admin_value(a, 'x'), admin_value(a, 'f'), admin_value(a, 'q')};
     return rc != 0 ? rc : content_compile(&query, &filter->content, err);
 }

@@ -139,7 +139,7 @@ static const struct admin_verb message_life_verb = {
     "Show a message's history, even without client traces",
     trace_message_life,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
-    {{'i', "msgId", OPT_REQUIRED, "the id that its sender or a broker gave it"},
+    {{'i', "msgId", OPT_REQUIRED | STANDS_ALONE, "the id that its sender or a broker gave it"},
      {'t', "topic", OPT_VALUE, "where to look for a sender's id (all topics)"},
      LIFE_OPTIONS}};
 

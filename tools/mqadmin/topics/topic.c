@@ -167,7 +167,7 @@ static const struct admin_verb topic_route_verb = {
     "Show a topic's route",
     topic_route,
     VERB_READS | VERB_NAMESRV,
-    {{'t', "topic", OPT_REQUIRED, "topic name"}, {'l', "list", OPT_FLAG, "as a table"}}};
+    {{'t', "topic", OPT_REQUIRED | STANDS_ALONE, "topic name"}, {'l', "list", OPT_FLAG, "as a table"}}};
 
 /* ---- topicStatus ---- */
 
@@ -276,7 +276,7 @@ static const struct admin_verb topic_status_verb = {
     "Show the offsets of a topic's queues",
     topic_status,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
-    {{'t', "topic", OPT_REQUIRED, "topic name"},
+    {{'t', "topic", OPT_REQUIRED | STANDS_ALONE, "topic name"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
 
 /* ---- topicClusterList ---- */
@@ -300,11 +300,12 @@ static int topic_cluster_list(struct admin *a, struct err *err)
     return 0;
 }
 
-static const struct admin_verb topic_cluster_list_verb = {"topicClusterList",
-                                                          "List the clusters that have a topic",
-                                                          topic_cluster_list,
-                                                          VERB_READS | VERB_NAMESRV,
-                                                          {{'t', "topic", OPT_REQUIRED, "topic name"}}};
+static const struct admin_verb topic_cluster_list_verb = {
+    "topicClusterList",
+    "List the clusters that have a topic",
+    topic_cluster_list,
+    VERB_READS | VERB_NAMESRV,
+    {{'t', "topic", OPT_REQUIRED | STANDS_ALONE, "topic name"}}};
 
 const struct admin_subject topic_verbs = {
     "Topics", {&topic_list_verb, &topic_route_verb, &topic_status_verb, &topic_cluster_list_verb}};
