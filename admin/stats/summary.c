@@ -288,10 +288,22 @@ struct kept_time share_kept(const struct share *share)
 {
     const struct source *s = share->source;
     if (!s->has_retention)
-        return (struct kept_time){-1, NULL};
+        return (struct kept_time){-1, NULL, false};
     if (!s->has_archive || !(share->traits & TRAIT_ARCHIVED))
-        return (struct kept_time){s->log_hours * INT64_C(60), "log"};
+        return (struct kept_time){s->log_hours * INT64_C(60), "log", false};
     if (share->kept_minutes == RESERVE_DEFAULT)
-        return (struct kept_time){s->archive_hours * INT64_C(60), "archive"};
-    return (struct kept_time){share->kept_minutes, "topic"};
+        return (struct kept_time){s->archive_hours * INT64_C(60), "archive", false};
+    return (struct kept_time){share->kept_minutes, "topic", false};
+}
+
+struct kept_time topic_kept(const struct census_topic *t)
+{
+    struct kept_time least = t->shares ? share_kept(t->shares) : (struct kept_time){0};
+    for (const struct share *share = t->shares; share; share = share->next) {
+        struct kept_time kept = share_kept(share);
+        bool differs = least.differs || kept.minutes != least.minutes;
+        least = kept.minutes < least.minutes ? kept : least;
+        least.differs = differs;
+    }
+    return least;
 }

@@ -61,8 +61,11 @@ double share_age_ms(const struct share *share, uint64_t ms);
 struct kept_time {
     int64_t minutes; /* RESERVE_FOREVER for ever */
     const char *by;  /* "log", "archive" or "topic"; NULL if the broker does not tell */
+    bool differs;    /* Another broker group keeps the topic's messages longer. */
 };
 /* Returns how long the share's broker group keeps its messages, and whose setting that is. */
 struct kept_time share_kept(const struct share *share);
+/* Returns the shortest time among the topic's broker groups. */
+struct kept_time topic_kept(const struct census_topic *t);
 
 #endif

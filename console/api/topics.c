@@ -86,19 +86,13 @@ static bool has_wanted_trait(const struct api_request *rq, const void *topic)
 
 static void put_retention(struct jw *w, const struct census_topic *t)
 {
-    struct kept_time least = t->shares ? share_kept(t->shares) : (struct kept_time){0};
-    bool differs = false;
-    for (const struct share *share = t->shares; share; share = share->next) {
-        struct kept_time kept = share_kept(share);
-        differs |= kept.minutes != least.minutes;
-        least = kept.minutes < least.minutes ? kept : least;
-    }
+    struct kept_time least = topic_kept(t);
     if (!put_unless_null(w, "retention", least.by))
         return;
     jw_object(w);
     put_whole(w, "millis", figure_if(least.minutes < RESERVE_FOREVER, (uint64_t)least.minutes * 60000));
     put_text(w, "by", least.by);
-    jw_put_bool(w, "differs", differs);
+    jw_put_bool(w, "differs", least.differs);
     jw_end_object(w);
 }
 

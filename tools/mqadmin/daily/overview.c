@@ -73,18 +73,13 @@ static void report_figure(struct admin *a, double figure)
 /* Where broker groups differ, it shows the shortest retention. */
 static void report_topic(struct admin *a, const struct census_topic *t)
 {
-    struct kept_time least = share_kept(t->shares);
+    struct kept_time least = topic_kept(t);
     uint32_t traits = 0;
-    bool differs = false;
-    for (const struct share *share = t->shares; share; share = share->next) {
-        struct kept_time kept = share_kept(share);
+    for (const struct share *share = t->shares; share; share = share->next)
         traits |= share->traits;
-        differs |= kept.minutes != least.minutes;
-        least = kept.minutes < least.minutes ? kept : least;
-    }
     struct summary s = summary_of_topic(t);
     report_type(a, t->type, traits);
-    report_retention(a, least, differs ? " or more" : "");
+    report_retention(a, least, least.differs ? " or more" : "");
     report_i64(a, s.queues);
     report_figure(a, s.messages);
     report_double(a, figure_max(s.in_rate, 0));
