@@ -70,7 +70,8 @@ int ask_ok(struct asker *a, const char *address, struct remoting_out *out, const
 
 /* A request that only reads, and whose answer is taken later. */
 struct question;
-/* Sends it at once. Returns NULL, and leaves the request to `ask`, if the asker has limits or holds it back. */
+/* Sends it at once. Returns NULL, and sends nothing, if there is no connection, if the asker has a bulkhead or a
+ * deadline, or if its `passes` refuses the request. Use `ask` then. */
 struct question *ask_begin(struct asker *a, const char *address, struct remoting_out *out);
 /* Waits for the answer, and frees the question. Returns false if none has come; `ask` would tell why. */
 bool ask_finish(struct asker *a, struct question *q, struct answer *answer) MUSTCHECK;

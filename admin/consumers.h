@@ -14,7 +14,7 @@ int consumers_lags(struct site site, const struct route_broker *b, const char *g
                    struct lags *l, struct err *err) MUSTCHECK;
 
 /* Fails with ERR_INVALID if the group receives by POP and has never read its retry topic, as with gRPC's clients.
- * Dead letters that are resent there would reach nobody. It passes a group about which `groups` do not tell. */
+ * Dead letters that are resent there would reach nobody. If one of the broker groups does not answer, it returns 0. */
 int consumers_check_retries(struct site site, const struct route *groups, const char *group,
                             struct err *err) MUSTCHECK;
 

@@ -444,7 +444,7 @@ static bool archives_differ(const struct group_facts *g)
     return false;
 }
 
-/* It is meant to run alone, on loopback and without backups. Who else can reach it still matters. */
+/* A --dev broker needs no replicas or backups, so only its health and its exposure to others are checked. */
 static void check_development(const struct exam *e, const struct group_facts *g,
                               const struct doctor_place *at)
 {

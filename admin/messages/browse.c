@@ -114,7 +114,8 @@ static bool has_room_for(const struct browse *b, int64_t time_ms)
     return !is_full(b) || time_ms > b->rows[b->count - 1].time_ms;
 }
 
-/* Where many messages match, long steps would read most of them several times. */
+/* Gives the page's last row back to its queue. The queue's pulls get shorter, since long ones would read most
+ * messages several times where many match. */
 static void unread_last_row(struct browse *b, struct scan *s)
 {
     const struct browse_row *last = &b->rows[b->count - 1];
@@ -181,7 +182,8 @@ static void merge_queues(struct browse *b, struct scan *s)
     }
 }
 
-/* Only a scan that stays open can leave rows for later: a new one would have to read each queue again to place them. */
+/* If the scan stays open, rows that may be older than an unread message are left for the next page. A scan that is
+ * opened for each page keeps them, because it would have to read every queue again to sort them in. */
 static void read_page(struct browse *b, struct scan *s, bool stays_open)
 {
     int64_t before = unread(s);

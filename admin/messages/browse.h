@@ -20,7 +20,7 @@ struct browse_row {
     int64_t time_ms, offset;
     uint32_t queue; /* its number in the scan */
     struct buf *json;
-    struct scan_tally tally; /* It is that of its queue before this message. */
+    struct scan_tally tally; /* The queue's tally before this message, restored if the row is given back. */
 };
 
 /* The caller sets the first part, whose texts are lent, and leaves the rest zero. */
@@ -39,7 +39,7 @@ struct browse {
     uint32_t count;
     size_t bytes;
     int64_t scanned;
-    struct scan_tally tally; /* Unlike `scanned`, it has no message that a later page reads again. */
+    struct scan_tally tally; /* Counts each message on one page only; `scanned` may count it on several. */
     /* By this page, and for later ones: messages of a scan, topics of a search by key. */
     int64_t covered, left;
     struct buf *next, *head; /* cursors; next is NULL after the last page */

@@ -64,7 +64,7 @@ static bool has_byte(struct str s, char byte)
 
 /* ---- text ---- */
 
-/* Turns GBK into UTF-8. Returns false, and leaves the text as it is, if it is neither. */
+/* Converts GBK to UTF-8. Returns false, and leaves the text as it is, if it is neither GBK nor UTF-8. */
 static bool decode(struct content *c, struct str *text)
 {
     if (jsonstr_is_utf8(*text))
@@ -149,7 +149,7 @@ static enum content_verdict match_text(struct content *c, struct str text)
     return find(c, &text) ? CONTENT_MATCH : is_readable ? CONTENT_NO_MATCH : CONTENT_UNDECODABLE;
 }
 
-/* A short number would be found by chance in the ids and times that clients and brokers add. */
+/* Reserved properties match only as a whole, or a short number would be found by chance in their ids and times. */
 static bool properties_have_text(struct content *c, struct str properties)
 {
     if ((c->is_needle_ascii || jsonstr_is_utf8(properties)) && !has_byte(properties, '\\') &&
@@ -248,7 +248,7 @@ static bool lacks_value(struct str json, struct str value)
     return false;
 }
 
-/* Parsing takes longer than reading. It is spared if a body in brackets has the name but not the value. */
+/* Returns true if the body looks like JSON and has the field's name, but not its value. That saves parsing it. */
 static bool is_ruled_out(const struct content *c, struct str body)
 {
     struct str json = str_trim(body);

@@ -16,8 +16,8 @@
 
 /* A part that is NULL is not asked for. A message must satisfy all others. */
 struct content_query {
-    /* It is part of the body or of a property's value, also if that has it in JSON's escapes. The case of A to Z is
-     * ignored. A property that RocketMQ reserves, other than tags and keys, must be the text as a whole. */
+    /* A substring of the body or of a property's value, also if written there in JSON escapes. The case of A to Z is
+     * ignored. A property that RocketMQ reserves, other than tags and keys, must equal the text. */
     const char *text;
     /* PATH=VALUE, such as order.id=7 or items[0].sku=A1. An array without an index stands for any of its elements. */
     const char *field;
@@ -26,12 +26,12 @@ struct content_query {
 
 enum content_verdict {
     CONTENT_MATCH,
-    CONTENT_NO_MATCH, /* A body in brackets with the field's name and without its value is not parsed, and gets this. */
+    CONTENT_NO_MATCH, /* Also for broken JSON that was ruled out without being parsed. */
     CONTENT_NO_FIELD, /* The body is JSON, and the path leads nowhere in it. */
     /* From here on, the body was passed over. */
     CONTENT_BINARY,      /* It has a NUL byte. */
     CONTENT_HUGE,        /* It decompresses to more than MESSAGE_BODY_MAX, or has too many JSON values. */
-    CONTENT_NO_JSON,     /* A field was asked for. */
+    CONTENT_NO_JSON,     /* A field was asked for, and the body does not parse. */
     CONTENT_UNDECODABLE, /* It is damaged, or its compression or character encoding is unknown. */
     CONTENT_VERDICTS
 };

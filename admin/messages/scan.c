@@ -12,7 +12,7 @@
 #include "common/protocol/queue_key.h"
 
 #define FIRST_STEP         8u
-#define STEADY_ANSWERS     16u /* After so many, a broker that limits the count is asked for more again. */
+#define STEADY_ANSWERS     16u /* Answers to wait before a broker that cut a pull short is asked for more. */
 #define SMALL_ANSWER_BYTES (96u << 10) /* twice as much still fits the 256 KiB that brokers give at once */
 #define OFFSET_MAX         (INT64_MAX / SCAN_QUEUES_MAX / 2) /* so that sums over queues cannot overflow */
 
@@ -237,7 +237,7 @@ static int ask_pull(struct scan *s, const struct scan_queue *q, struct remoting_
     return rc;
 }
 
-/* It asks unless `p` has its answer already. Release p->answer in any case. */
+/* Sends the pull, unless p->answer was read ahead. Release p->answer in any case. */
 static int pull(struct scan *s, const struct scan_queue *q, int64_t offset, uint32_t most, struct pulled *p,
                 struct err *err)
 {
@@ -285,7 +285,8 @@ static int64_t next_begin(const struct scan_queue *q)
     return within(q->to - q->step, q->from, q->to);
 }
 
-/* `current` is being read, and will then be as `rest`. A failure here only means that the pull is made later. */
+/* Sends the next pulls early, for the queues with the newest unread messages. `rest` is what will be left of `current`
+ * after the answer in hand. A pull that cannot be sent now is made when it is needed. */
 static void read_ahead(struct scan *s, struct scan_queue *current, const struct scan_queue *rest)
 {
     while (s->reads_ahead && s->ahead_count < SCAN_AHEAD_MAX) {
@@ -327,7 +328,8 @@ static int64_t take_ahead(struct scan *s, struct scan_queue *q, struct answer *a
     return next_begin(q);
 }
 
-/* An answer with half of what was asked shows a limit on the number of messages, such as RocketMQ's 32. */
+/* Doubles the step while answers are small, and cuts it to what a short answer held. Exactly half means that the last
+ * doubling passed a limit on the count, such as RocketMQ's 32, so the step then stays for a while. */
 static void adapt_step(struct scan_queue *q, int64_t begin, const struct pulled *p)
 {
     if (p->next < q->to) {

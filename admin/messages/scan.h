@@ -12,7 +12,7 @@
 
 #define SCAN_QUEUES_MAX 4096u
 #define SCAN_PULL_MAX   256u /* messages in one answer */
-#define SCAN_AHEAD_MAX  8u   /* Limits the answers that a scan which reads ahead waits for, or holds. */
+#define SCAN_AHEAD_MAX  8u   /* Limits the pulls that a scan has sent ahead. */
 #define SCAN_ENOUGH     1    /* from a scan_visit: stop, though nothing is wrong */
 
 /* Which messages. The texts are lent; NULL means any. */
@@ -45,7 +45,7 @@ struct scan_queue {
     int64_t from, to;  /* still to be read, `to` excluded. The caller may narrow it */
     int64_t newest_ms; /* what is still to be read is taken to be no newer */
     uint32_t step;     /* messages that scan_backward asks for next */
-    /* It counts what scan_backward has read, but for the message that is being visited. */
+    /* Counts what scan_backward has read. A message counts after its visit. */
     struct scan_tally tally;
     /* The rest is private. */
     uint32_t steady;        /* For so many answers the step does not grow. */

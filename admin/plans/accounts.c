@@ -648,7 +648,7 @@ static int keep_present_actions(struct plan *p, struct step *s, struct rule *r, 
     return rc;
 }
 
-/* It leaves the resource's name to the broker. */
+/* The broker checks the resource's name. */
 static int set_direct_rule(struct plan *p, struct step *s, const struct json *rule, struct err *err)
 {
     struct rule r = {0};

@@ -44,7 +44,7 @@ static inline void *modules_at(const struct modules *m, size_t offset)
     return instance;
 }
 
-/* Returns the table of a context that one has started. */
+/* Returns the struct that `f` is the first member of. */
 static inline struct modules *modules_of(const struct front *f)
 {
     return (struct modules *)(uintptr_t)f;

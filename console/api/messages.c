@@ -75,7 +75,7 @@ static void put_summary(struct jw *w, const char *broker, const struct stored *m
         jw_put_cstr(w, "flaw", body->flaw);
 }
 
-/* A binary body has none: one of its properties has matched. */
+/* A binary body gets no excerpt. Its message has matched by a property. */
 static void put_excerpt(struct jw *w, struct content *content, struct str body)
 {
     struct excerpt excerpt = content_excerpt(content, body, PREVIEW_BYTES);

@@ -1,8 +1,8 @@
 /*
  * messages.h - the API of /messages. All its steps run on a worker.
  *
- * Bytes of a body leave the console in this file only, each time behind request_sees_bodies. So is every
- * search in bodies: a viewer could spell one out with it.
+ * Bytes of a body leave the console in this file only, each time behind request_sees_bodies. A search in
+ * bodies needs that right too, because a viewer could guess a body with it, letter by letter.
  */
 #ifndef CONSOLE_API_MESSAGES_H
 #define CONSOLE_API_MESSAGES_H

@@ -25,7 +25,7 @@ static void *next_topic(const struct mirror *m, void *item)
     return t ? t->hh.next : m->census.topics;
 }
 
-/* A part of the sum would read as a small topic. A compacted topic has fewer messages than its offsets say. */
+/* The size is unknown if a broker group does not tell its part, or if compaction has left gaps in the offsets. */
 static double estimated_bytes(const struct census_topic *t, const struct summary *s)
 {
     for (const struct share *share = t->shares; share; share = share->next)

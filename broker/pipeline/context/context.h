@@ -6,8 +6,7 @@
  * answered when that was applied. It reads state through broker/state/state.h. Everything here is on the loop
  * thread and answers from memory; what needs the disk goes through the asynchronous reads of store and state.
  *
- * Path of a request: handlers.c names the handler and its flags -> admission.c lets it in -> gate.c decides where and
- * when it is handled -> handle_*.c -> propose.c waits for the commit -> answer.
+ * broker/README.md shows the way of a request.
  */
 #ifndef BROKER_CONTEXT_CONTEXT_H
 #define BROKER_CONTEXT_CONTEXT_H

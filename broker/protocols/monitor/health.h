@@ -1,6 +1,6 @@
 /*
  * health.h - what machines ask about this broker, over HTTP: /livez (the loop turns), /readyz (ready.h), /stopz
- * (front/can_stop.h), /groupz and /leaderz (for load balancers), /metrics (figures for Prometheus). Answers are made on
+ * (can_stop.h), /groupz and /leaderz (for load balancers), /metrics (figures for Prometheus). Answers are made on
  * the loop's thread, and nothing here changes anything.
  */
 #ifndef BROKER_HEALTH_H

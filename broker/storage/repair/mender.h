@@ -2,7 +2,7 @@
  * mender.h - repairs damaged records and index blocks in place, with another replica's copy. Suspects are reported by
  * whoever reads: the scrubber, a pull, a push to a follower. Loop thread.
  *
- * One suspect at a time is read again from the medium. If it is damaged, that is noted (front/damage.h), the other
+ * One suspect at a time is read again from the medium. If it is damaged, that is noted (damage.h), the other
  * replicas are asked in turn for their copy, and that is written in its place and read back. One that nobody can mend
  * goes to the end of the queue, and stays until somebody can, or retention forgets it. No leader is needed.
  */

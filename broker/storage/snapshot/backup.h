@@ -5,7 +5,7 @@
  *   an export        is made in the store, in .backup-export, and read by the connection that asked for it. It is
  *                    removed when that client is done, has gone or stays silent
  *
- * Both first wait until this replica has all that was acknowledged (front/read_index.h). A client gives a name or the
+ * Both first wait until this replica has all that was acknowledged (read_index.h). A client gives a name or the
  * number of a file, never a path. What a crash leaves of either kind is removed at the next start.
  */
 #ifndef BROKER_BACKUP_H

@@ -15,7 +15,7 @@ import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
-// The plan knows no others, and would resend more than the search shows. Such hits are ticked instead.
+// The resend plan takes only these filters. Hits of any other filter must be ticked, or it would resend too much.
 const RESEND_FILTERS = ['tag', 'key', 'from', 'to', 'broker', 'queueId'];
 
 const addressOf = ({group}) => withQuery('/dead-letters', {group});

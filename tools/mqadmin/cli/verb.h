@@ -35,7 +35,7 @@ enum option_kind {
     LIST_TAGS = 0x40,  /* "a || b" */
     LIST_FILES = 0x50, /* They are in `files` of struct admin; a verb has one such option at most. */
     LIST_MASK = 0x70,
-    /* This may be added to OPT_VALUE or OPT_REQUIRED too. Words without an option go to such options in their order. */
+    /* Added to OPT_VALUE or OPT_REQUIRED, it makes the option positional too. Bare words fill these in their order. */
     STANDS_ALONE = 0x80,
     OPT_SECOND_NAME = OPT_REQUIRED | STANDS_ALONE, /* It follows an OPT_NAME. */
 };

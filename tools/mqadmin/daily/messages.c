@@ -44,7 +44,7 @@ static void put_excerpt(struct bld *line, struct excerpt e)
     bld_fmt(line, "%s", e.is_cut_after ? "..." : "");
 }
 
-/* The row is a line of the table, and no JSON. */
+/* Writes a hit as a line of the table, in place of browse's JSON row. */
 static void describe_as_line(void *finder, struct jw *w, const char *broker, const struct stored *m)
 {
     struct finder *f = finder;

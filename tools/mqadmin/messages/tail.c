@@ -190,7 +190,7 @@ static bool is_development(struct site site)
     return is;
 }
 
-/* At a development broker the first send creates a topic, whereas elsewhere a missing one is a slip. Returns false if
+/* At a development broker the first send creates a topic, whereas elsewhere a missing one is a typo. Returns false if
  * the user has given up. */
 static bool await_topic(struct admin *a, struct read_options *o)
 {

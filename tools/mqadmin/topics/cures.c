@@ -76,7 +76,7 @@ static const struct phrase {
     {"give -s", "give --to"},
 };
 
-/* Returns `text`, or its version in `room`. */
+/* For `group lag`, rewrites `text` with the short commands into `room`. Otherwise it returns `text`. */
 static const char *in_dialect(const struct admin *a, const char *text, char room[TEXT_SIZE])
 {
     for (size_t i = 0; strcmp(a->verb->name, "groupLag") == 0 && i < sizeof phrases / sizeof phrases[0];

@@ -43,7 +43,7 @@ static void report_queues(struct admin *a, const struct plan *p, bool names_topi
     report_bool(a, plan_warns(p, "clientsOnline"));
 }
 
-/* Lists for setOffsets the steps from `first` on that have its topic. Returns the step behind them. */
+/* Writes the old offsets of the topic of `first` as setOffsets takes them. Returns the next topic's first step. */
 static const struct step *list_old_offsets(struct bld *list, const struct plan *p, const struct step *first)
 {
     const char *broker = "";

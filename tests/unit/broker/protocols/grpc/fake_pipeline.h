@@ -1,7 +1,7 @@
 /*
  * fake_pipeline.h - keeps the remoting requests that the gRPC listener sends, until the test answers them.
  *
- * The broker behind it is that of front/rig.h. Its access control judges each request first, and carry_out lets its
+ * The broker behind it is that of process/rig.h. Its access control judges each request first, and carry_out lets its
  * handlers answer one.
  */
 #ifndef TESTS_UNIT_BROKER_GRPC_FAKE_PIPELINE_H
