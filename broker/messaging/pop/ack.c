@@ -224,6 +224,7 @@ static void acknowledge(struct pops *pops, struct request *req, const struct pop
             run_count = 0;
         }
         run_count += lease != NULL;
+        ack->may_wait &= !lease || lease->key == 0; /* The next message of a FIFO key waits for the ack. */
     }
     queue_run(ack, acks, count, run_count);
     end_run(ack);
@@ -237,8 +238,7 @@ void ack_messages(struct pops *pops, struct request *req, const struct pop_batch
 
 void ack_unawaited(struct pops *pops, struct request *req, const struct pop_batch_ack *message, ack_fn done)
 {
-    /* The next message of a FIFO key waits for the ack. */
-    acknowledge(pops, req, message, 1, done, !message->handle.fifo);
+    acknowledge(pops, req, message, 1, done, true);
 }
 
 void ack_dead_letter(struct pops *pops, struct request *req, const struct pop_batch_ack *message, ack_fn done)

@@ -22,7 +22,7 @@ struct caller {
 struct entry {
     STAILQ_ENTRY(entry) link;
     struct proposal proposal;
-    struct steps *of;
+    const struct state *state;
     struct bld encoded;
     struct batch *batches;
     struct caller *callers;
@@ -33,7 +33,6 @@ struct steps {
     const struct front *f;
     STAILQ_HEAD(, entry) queued;
     struct entry *last; /* It takes further steps. It is NULL while nothing is queued. */
-    uint32_t proposed;  /* So many entries are on their way into the log. */
     bool is_urgent;     /* A queued step is not delayed, so the timer is due in the next turn. */
     struct timer timer;
 };
@@ -41,8 +40,7 @@ struct steps {
 static void on_decided(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     struct entry *entry = ctx;
-    const uint8_t *outcomes = err == 0 && r->code == 0 ? state_lease_outcomes(entry->of->f->state) : NULL;
-    entry->of->proposed--;
+    const uint8_t *outcomes = err == 0 && r->code == 0 ? state_lease_outcomes(entry->state) : NULL;
     (void)e;
     for (uint32_t i = 0; i < entry->caller_count; i++) {
         const struct caller *caller = &entry->callers[i];
@@ -90,7 +88,6 @@ void steps_flush(struct steps *s)
         STAILQ_REMOVE_HEAD(&s->queued, link);
         if (entry == s->last)
             s->last = NULL;
-        s->proposed++;
         if (!s->f->stopped && gate_role(s->f->gate)->serving)
             propose_entry(s->f, entry);
         else
@@ -125,7 +122,7 @@ static struct entry *entry_with_room(struct steps *s, uint32_t steps, uint32_t m
         s->last->message_count + messages <= LEASE_MESSAGES_MAX)
         return s->last;
     s->last = mem_new(1, sizeof *s->last);
-    s->last->of = s;
+    s->last->state = s->f->state;
     s->last->encoded = bld_of((size_t)LEASE_STEPS_MAX * LEASE_STEP_BYTES);
     STAILQ_INSERT_TAIL(&s->queued, s->last, link);
     return s->last;
@@ -175,12 +172,7 @@ void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const stru
 void steps_add_delayed(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *step,
                        steps_fn done, void *arg)
 {
-    bool is_first = STAILQ_EMPTY(&s->queued);
-    if (is_first && s->proposed == 0) {
-        steps_add(s, group, topic_uid, step, 1, done, arg);
-        return;
-    }
-    if (is_first)
+    if (STAILQ_EMPTY(&s->queued))
         timer_start(&s->timer, STEPS_DELAY_MS);
     enqueue(s, group, topic_uid, step, 1, done, arg);
 }

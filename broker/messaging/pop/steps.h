@@ -31,8 +31,7 @@ void steps_free(struct steps *s);
  * never inside this call. */
 void steps_add(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *steps,
                uint32_t count, steps_fn done, void *arg);
-/* The same for a step that nobody waits for. While an earlier entry is undecided, it waits for the next step of
- * steps_add, but at most STEPS_DELAY_MS. */
+/* The same for a step that nobody waits for. It is proposed with the next of steps_add, or after STEPS_DELAY_MS. */
 void steps_add_delayed(struct steps *s, struct str group, uint32_t topic_uid, const struct lease_step *step,
                        steps_fn done, void *arg);
 /* Proposes the queued steps now, or fails them if this replica does not lead. */

@@ -68,8 +68,9 @@ static inline void ack_message(uint32_t queue_id, uint64_t offset, uint64_t pop_
         &(struct pop_handle){
             .broker = STR("broker-a"), .queue_id = queue_id, .offset = offset, .pop_time_ms = pop_ms},
         handle);
-    succeeds(
-        call(ACK_MESSAGE, QUEUE, "queueId", text(queue_id), "offset", text(offset), "extraInfo", handle));
+    /* With the ninth word of a proxy's handle the ack is not delayed, so no time passes. */
+    succeeds(call(ACK_MESSAGE, QUEUE, "queueId", text(queue_id), "offset", text(offset), "extraInfo",
+                  formatted("%s 0", handle)));
 }
 
 static inline void start_relay(const char *paused)

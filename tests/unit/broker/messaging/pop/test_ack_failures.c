@@ -99,6 +99,7 @@ static const struct {
 
 static void ask_request(int which)
 {
+    rig.language = LANG_OTHER; /* The acks of Java are delayed. */
     ask_with_handle(ASKED, requests[which].code, handle_of(POPPED, 0), "5000", requests[which].option);
     run_loop();
 }
@@ -347,43 +348,39 @@ START_TEST(an_entry_is_filled_up_to_its_limits)
 }
 END_TEST
 
-/* Pops "a" and "b", and leaves the entry of a's ack undecided. Returns the handle of "b". */
-static struct pop_handle begin_with_undecided_ack(void)
+static struct pop_handle pop_first_of_two(bool is_fifo)
 {
-    put_each("abc", "");
-    pops("a b", "2", PLAIN);
-    ask_with_handle(HELD, ACK_MESSAGE, handle_of(POPPED, 0), "0", "none");
-    rig_until(rig.pending_count > 0);
-    return handle_of(POPPED, 1);
+    put_each("ab", "");
+    pops("a", "1", "order", is_fifo ? "true" : "false");
+    return handle_of(POPPED, 0);
 }
 
 START_TEST(an_ack_of_javas_consumer_shares_the_entry_of_the_next_pop_or_goes_in_time)
 {
-    ask_with_handle(HELD + 1, ACK_MESSAGE, begin_with_undecided_ack(), "0", "none");
+    ask_with_handle(HELD + 1, ACK_MESSAGE, pop_first_of_two(false), "0", "none");
     rig_settle();
     pass_ms(STEPS_DELAY_MS - 1);
-    ck_assert(rig_answered(HELD) && !rig_answered(HELD + 1) && committed(0) == 1);
+    ck_assert(!rig_answered(HELD + 1) && committed(0) == 0);
     if (_i == 0) {
         pass_ms(1);
     } else {
         ask_pop(HELD + 2, "1", PLAIN);
         rig_until(rig.pending_count > 0);
         ck_assert_uint_eq(rig_commit(), 1);
-        expect_messages(HELD + 2, "c");
+        expect_messages(HELD + 2, "b");
     }
     rig_expect(HELD + 1, RC_SUCCESS);
-    ck_assert_uint_eq(committed(0), 2);
+    ck_assert_uint_eq(committed(0), 1);
 }
 END_TEST
 
 START_TEST(an_ack_that_somebody_may_wait_for_is_not_delayed)
 {
-    struct pop_handle handle = begin_with_undecided_ack();
+    struct pop_handle handle = pop_first_of_two(_i == 0);
     char text[POP_HANDLE_MAX];
-    handle.fifo = _i == 0;
     rig.language = _i == 1 ? LANG_OTHER : LANG_JAVA;
     pop_handle_format(&handle, text);
-    rig_ask(HELD + 1, ACK_MESSAGE, "consumerGroup", "g", "topic", "T", "queueId", "0", "offset", "1",
+    rig_ask(HELD + 1, ACK_MESSAGE, "consumerGroup", "g", "topic", "T", "queueId", "0", "offset", "0",
             "extraInfo", formatted("%s%s", text, _i == 2 ? " 4711" : ""));
     rig_settle();
     rig_expect(HELD + 1, RC_SUCCESS);
@@ -392,12 +389,10 @@ END_TEST
 
 START_TEST(a_dead_letter_does_not_overtake_a_delayed_ack)
 {
-    put_each("ab", "");
-    pops("a b", "2", "invisibleTime", "1000", FIELD_MAX_ATTEMPTS, "1");
+    put_each("a", "");
+    pops("a", "1", "invisibleTime", "1000", FIELD_MAX_ATTEMPTS, "1");
     pass_ms(1000 + STEPS_GRACE_MS - 1);
-    ask_with_handle(HELD, ACK_MESSAGE, handle_of(POPPED, 0), "0", "none");
-    rig_until(rig.pending_count > 0);
-    ask_with_handle(HELD + 1, ACK_MESSAGE, handle_of(POPPED, 1), "0", "none");
+    ask_with_handle(HELD + 1, ACK_MESSAGE, handle_of(POPPED, 0), "0", "none");
     rig_settle();
     pass_ms(2);
     pops("", "1", FIELD_MAX_ATTEMPTS, "1");
