@@ -3,6 +3,8 @@
 
 #include <stdlib.h>
 
+#include "common/protocol/lite.h"
+
 int consumers_lags(struct site site, const struct route_broker *b, const char *group, const char *topic,
                    struct lags *l, struct err *err)
 {
@@ -17,22 +19,42 @@ int consumers_lags(struct site site, const struct route_broker *b, const char *g
     return rc;
 }
 
+/* A lite group pops, but has no queues in its statistics. */
+static bool is_lite_group(struct site site, const struct route_broker *b, const char *group)
+{
+    struct remoting_out q = request_with(GET_SUBSCRIPTIONGROUP_CONFIG, "group", str_of(group));
+    struct json_doc *doc;
+    bool is_lite = site_group_json(site, b, &q, &doc, &(struct err){0}) == 0 &&
+                   json_get_str(json_get(json_root(doc), "attributes"), ATTR_LITE_BIND_TOPIC).len > 0;
+    json_free(doc);
+    return is_lite;
+}
+
+/* An offset in the retry topic proves nothing, since it stays when a group changes to gRPC's clients. */
 int consumers_check_retries(struct site site, const struct route *groups, const char *group, struct err *err)
 {
     struct lags l = {0};
-    bool may_read = false;
-    for (uint32_t i = 0; i < groups->broker_count; i++)
-        may_read |= consumers_lags(site, &groups->brokers[i], group, NULL, &l, &(struct err){0}) != 0;
-    for (uint32_t i = 0; i < l.count; i++)
-        may_read |= str_starts(str_of(l.rows[i].queue.topic), RETRY_PREFIX) &&
-                    (l.rows[i].offset >= 0 || l.rows[i].client[0]);
+    struct err ignored;
+    bool pops = false, pulls = false;
+    for (const struct route_broker *b = groups->brokers; b < groups->brokers + groups->broker_count; b++) {
+        struct json_doc *members;
+        if (consumers_members(site, b, group, &members, &ignored) != 0)
+            pops |= (consumers_lags(site, b, group, NULL, &l, &ignored) == 0 && l.pop) ||
+                    is_lite_group(site, b, group);
+        else if (str_is(json_get_str(json_root(members), "consumeType"), "CONSUME_POP"))
+            pops = true;
+        else
+            pulls = true;
+        json_free(members);
+    }
     free(l.rows);
-    if (may_read || !l.pop)
+    if (pulls || !pops)
         return 0;
-    return err_set(err, ERR_INVALID,
-                   "group %s receives by POP, and does not read its retry topic. Resend to a topic, for all "
-                   "groups that read it: mqadmin dlq resend with --topic",
-                   group);
+    return err_set(
+        err, ERR_INVALID,
+        "group %s receives by POP, and no running consumer reads its retry topic. Start one that "
+        "does not use gRPC, or use mqadmin dlq resend --topic, which reaches all groups of that topic",
+        group);
 }
 
 int consumers_members(struct site site, const struct route_broker *b, const char *group,

@@ -13,8 +13,8 @@
 int consumers_lags(struct site site, const struct route_broker *b, const char *group, const char *topic,
                    struct lags *l, struct err *err) MUSTCHECK;
 
-/* Fails with ERR_INVALID if the group receives by POP and has never read its retry topic, as with gRPC's clients.
- * Dead letters that are resent there would reach nobody. If one of the broker groups does not answer, it returns 0. */
+/* Fails with ERR_INVALID if the group receives by POP, unless a remoting consumer is connected. Only that kind reads
+ * the retry topic, to which dead letters are resent. A group that no broker reports on passes. */
 int consumers_check_retries(struct site site, const struct route *groups, const char *group,
                             struct err *err) MUSTCHECK;
 

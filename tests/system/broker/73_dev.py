@@ -191,9 +191,26 @@ def dead_letters_of_a_grpc_group_go_where_it_reads(root):
     refused = call(root, *resend)
     assert refused.returncode == 1 and "--topic" in refused.stderr, refused
     assert call(root, *resend, "--topic", "T").returncode == 0 and consumer.take(1)[0].body == b"again"
+    # This offset stays from the time before the group changed to gRPC.
+    remoting = dev.client()
+    remoting.call(brokers.OFFSET_PUT, {"consumerGroup": "G", "topic": "%RETRY%G", "queueId": 0, "commitOffset": 0})
+    assert "--topic" in call(root, *resend).stderr
+    assert code_in(consumer.terminate()) == GRPC_OK and "--topic" in call(root, *resend).stderr
     # Java's remoting client pulls its retry topic beside the topics that it pops.
-    dev.client().call(brokers.OFFSET_PUT, {"consumerGroup": "G", "topic": "%RETRY%G", "queueId": 0, "commitOffset": 0})
-    until(lambda: call(root, *resend).returncode == 0, "a group that reads its retry topic is served")
+    member = {"groupName": "G", "consumeType": "CONSUME_PASSIVELY"}
+    remoting.call(brokers.HEARTBEAT, body=json.dumps({"clientID": "c", "consumerDataSet": [member]}).encode())
+    assert call(root, *resend).returncode == 0
+
+    lite = Consumer(dev.grpc_port, "Chats", "L")
+    lite.send(b"hi", LITE)
+    lite.announce(LITE_SIMPLE_CONSUMER)
+    lite.heartbeat(LITE_SIMPLE_CONSUMER)
+    lite.sync_lite(0, "chat")
+    assert code_in(lite.dead_letter(*lite.take(1))) == GRPC_OK
+    resend = "mqadmin", "dlq", "resend", "L", "--all", "-n", dev.address
+    until(lambda: "--topic" in call(root, *resend).stderr, "a lite group is refused")
+    assert call(root, *resend, "--topic", "Chats").returncode == 0 and lite.take(1)[0].body == b"hi"
+    assert code_in(lite.terminate()) == GRPC_OK and "--topic" in call(root, *resend).stderr
 
 
 @long_case
