@@ -10,6 +10,7 @@
 
 #define USER_PREFIX  "User:"
 #define ROLE_PREFIX  "Role:"
+#define NO_SUCH_RULE "there was no such rule"
 #define RULE_MEMBERS "actions, decision, policyType, resource, sourceIps"
 
 static struct str name_of(const struct step *s)
@@ -168,12 +169,16 @@ int accounts_change_user(struct step *s, const struct json *settings, struct str
     return change_user(s, settings, password, !s->before, err);
 }
 
+/* RocketMQ gives this remark with every success. Its subcommands print it, as they did in earlier releases. */
+#define ROCKETMQ_USUAL_REMARK "not set any response code"
+
 /* Deleting what is not there succeeds, and the broker remarks on that. */
 static int tell(struct plan *p, struct step *s, struct remoting_out *q, struct bld *body, struct err *err)
 {
     struct answer answer;
     int rc = plan_tell(p, s->broker, q, value_text(body), &answer, err);
-    if (rc == 0 && answer.remark.len > 0)
+    if (rc == 0 && answer.remark.len > 0 && !s->remark &&
+        !(json_get_bool(p->args, "adds", false) && str_is(answer.remark, ROCKETMQ_USUAL_REMARK)))
         s->remark = mem_copy(answer.remark.p, answer.remark.len);
     answer_release(&answer);
     bld_drop(body);
@@ -411,6 +416,10 @@ static int write_rules(struct plan *p, struct step *run, uint32_t count, struct 
     for (const struct step *s = run; s < run + count && count > 1; s++)
         if (!s->after || !str_eq(key_of(s).policy, key.policy))
             return ERR_UNSUPPORTED;
+    /* RocketMQ does not tell whether it had the rule. A failed read must not hold up a revocation. */
+    if (!run->after && key.resource.len > 0 && json_get_bool(p->args, "adds", false) && !run->remark &&
+        read_rules(p, run, 1, &(struct err){0}) == 0 && !run->now)
+        run->remark = mem_copy(NO_SUCH_RULE, strlen(NO_SUCH_RULE));
     int32_t code = json_get_bool(p->args, "updates", false) ? AUTH_UPDATE_ACL : AUTH_CREATE_ACL;
     struct remoting_out q = request_of(run->after ? code : AUTH_DELETE_ACL);
     remoting_put_str(&q, "subject", str_of(run->subject));

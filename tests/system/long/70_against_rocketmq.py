@@ -16,6 +16,7 @@ from shell_user import ShellUser
 ALL_TOPICS, CLUSTER_INFO, PUT_GROUP, ALL_GROUPS, SYSTEM_TOPICS = 21, 106, 200, 201, 305
 RUNTIME_INFO, LIST_USERS, LIST_RULES = 28, 3005, 3010
 SUCCESS, SYSTEM_ERROR, NOT_SUPPORTED = 0, 1, 3
+USUAL_REMARK = "not set any response code"
 
 
 class Connection(socketserver.BaseRequestHandler, Client):
@@ -27,7 +28,7 @@ class Connection(socketserver.BaseRequestHandler, Client):
                 code, result = self.server.answer(request["code"], body)
                 if code is None:
                     continue
-                header = {"code": code, "flag": 1, "opaque": request["opaque"], "remark": result if code else ""}
+                header = {"code": code, "flag": 1, "opaque": request["opaque"], "remark": result if code else USUAL_REMARK}
                 self.sock.sendall(frame(header, json.dumps(result).encode() if result and not code else b""))
 
 
@@ -107,6 +108,15 @@ def the_export_needs_no_accounts(root):
     assert "another failure" in rocketmq.admin("exportDefinitions --yaml", 1)
 
 
+def a_revocation_tells_whether_there_was_a_rule(root):
+    rocketmq, rule = RocketMQ(root), {"resource": "Topic:T", "actions": ["Pub"], "decision": "Allow"}
+    rocketmq.unknown_request = SUCCESS, {"username": "ann"}
+    rocketmq.accounts = SUCCESS, [{"subject": "User:ann", "policies": [{"policyType": "Custom", "entries": [rule]}]}]
+    for options in "--topic T", "--all":
+        assert "now has no rule" in rocketmq.admin(f"user revoke ann {options}")
+    assert "had no rule" in rocketmq.admin("user revoke ann --topic Typo", 1)
+
+
 def an_old_broker_ignores_unknown_requests(root):
     rocketmq, file = RocketMQ(root), pathlib.Path(root, "cluster.yaml")
     rocketmq.unknown_request = None, ""
@@ -116,5 +126,5 @@ def an_old_broker_ignores_unknown_requests(root):
 
 if __name__ == "__main__":
     TESTS = (group_attributes_are_set_kept_and_removed, added_defaults_are_no_difference, the_export_needs_no_accounts,
-             an_old_broker_ignores_unknown_requests)
+             a_revocation_tells_whether_there_was_a_rule, an_old_broker_ignores_unknown_requests)
     sys.exit(run([(test.__name__, test) for test in TESTS]))
