@@ -14,6 +14,7 @@
 
 #define UTF8_BOM        "\xEF\xBB\xBF"
 #define VALUE_TRIES_MAX 16 /* Limits the places at which a value is looked for without parsing. */
+#define TWIN_BYTES      32
 #define FIELD_EXAMPLE   "such as order.id=7 or items[0].sku=A1"
 
 /* Memory that is used again for each message. */
@@ -27,6 +28,7 @@ struct content {
     struct str path, value; /* The path has no leading "$." */
     struct str name;        /* It is the last name in the path. */
     struct str needle;      /* It is the text, or else the field's value, in lower case. It is owned. */
+    char twin[TWIN_BYTES];  /* It is the needle in GBK if that is valid UTF-8 too, and otherwise empty. */
     bool has_text, is_needle_ascii, is_field_ascii;
     struct sql *sql;
     struct sql_machine *machine;
@@ -67,7 +69,8 @@ static bool has_byte(struct str s, char byte)
 /* Converts GBK to UTF-8. Returns false, and leaves the text as it is, if it is neither GBK nor UTF-8. */
 static bool decode(struct content *c, struct str *text)
 {
-    if (jsonstr_is_utf8(*text))
+    bool is_utf8 = jsonstr_is_utf8(*text);
+    if (is_utf8 && !(c->twin[0] && text->len > 0 && memmem(text->p, text->len, c->twin, strlen(c->twin))))
         return true;
     if (!c->has_tried_iconv) {
         c->has_tried_iconv = true;
@@ -77,7 +80,7 @@ static bool decode(struct content *c, struct str *text)
     size_t in_left = text->len, out_left = 2 * text->len;
     char *in = (char *)text->p, *first = reserve(&c->decoded, out_left), *out = first;
     if (!c->has_iconv || iconv(c->from_gbk, &in, &in_left, &out, &out_left) == (size_t)-1)
-        return false;
+        return is_utf8;
     *text = (struct str){first, (size_t)(out - first)};
     return true;
 }
@@ -343,8 +346,22 @@ static bool is_ascii(struct str text)
     return true;
 }
 
+/* Some names in GBK are valid UTF-8 too. A single such character is more likely an accented letter. */
+static void set_twin(struct content *c, struct str text)
+{
+    iconv_t to_gbk = is_ascii(text) || text.len < 6 ? NULL : iconv_open("GBK", "UTF-8");
+    if (!to_gbk || (intptr_t)to_gbk == -1)
+        return;
+    char twin[TWIN_BYTES] = "", *in = (char *)text.p, *out = twin;
+    size_t out_left = sizeof twin - 1;
+    if (iconv(to_gbk, &in, &text.len, &out, &out_left) == 0 && jsonstr_is_utf8(str_of(twin)))
+        memcpy(c->twin, twin, sizeof twin);
+    iconv_close(to_gbk);
+}
+
 static void set_needle(struct content *c, struct str text)
 {
+    set_twin(c, text);
     char *folded = mem_new(text.len + 1, 1);
     fold_case(text, folded);
     free((char *)c->needle.p);

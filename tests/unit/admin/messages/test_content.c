@@ -54,7 +54,10 @@ static const char *const texts[][4] = {
     {"C:\\new", "C:\\new\\x", "", "match"},
     {"张三", "to " ZHANG_SAN_GBK, "", "match"},
     {ZHANG_SAN_GBK, "张三", "", "match"},
-    {"湃", ZHANG_SAN_GBK, "", "noMatch"}, /* Its GBK bytes are the second and the third. */
+    {"湃", ZHANG_SAN_GBK, "", "noMatch"},         /* Its GBK bytes are the second and the third. */
+    {"郑伟", "to \xD6\xA3\xCE\xB0", "", "match"}, /* These GBK bytes are valid UTF-8 too. */
+    {"郑伟", "to 郑伟", "", "match"},
+    {"猫", "père", "", "noMatch"},
     {"cafe", "caf\xE9 ", "", "noMatch"},
     {"café", "caf\xE9 ", "", "undecodable"},
     {"ann", "x", P("buyer", "Mary-Ann"), "match"},
@@ -147,6 +150,7 @@ START_TEST(json_as_senders_write_it)
     /* The second byte of this character in GBK is a backslash. */
     ck_assert_str_eq(field_in("a=錦", STR("{\"a\":\"\xE5\x5C\"}")), "match");
     ck_assert_str_eq(field_in("n=1", STR("{\"a\":\"caf\xE9\",\"n\":1}")), "match");
+    ck_assert_str_eq(field_in("a=谢伟", STR("{\"a\":\"\xD0\xBB\xCE\xB0\"}")), "match");
     ck_assert_str_eq(field_in("a=café", STR("{\"a\":\"caf\xE9\"}")), "undecodable");
     ck_assert_str_eq(field_in("a=1", STR("a=1")), "noJson");
     ck_assert_str_eq(field_in("a=1", STR("{\"a\":1")), "noJson");
