@@ -119,7 +119,8 @@ static void search_topic(struct inquiry *q, const char *topic, const char *id, i
             q->all_copies = false;
         } else if (find_by_key(q->site, b, &s, &err) != 0) {
             miss(q, b, err.text);
-            b->replica_count = 0;
+            if (!asker_was_denied(q->site.asker)) /* The key may be allowed to search the next topic. */
+                b->replica_count = 0;
         } else if (s.more) {
             miss(q, b, "there are too many");
         }

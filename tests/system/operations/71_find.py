@@ -156,12 +156,17 @@ def the_key_of_a_consumer_is_enough(root):
     cluster.add_topics("T", queues=2)
     cluster.add_user("app", {"Topic:T": "Sub", "Group:g": "Sub"})
     cluster.add_user("sender", {"Topic:T": "Pub", "Group:g": "Sub"})
+    cluster.add_user("support", {"Topic:T": "Get"})
 
     def login(user):
         return "-n", cluster.namesrv.address, "--accessKeyFile", cluster.key_file(user), "--tlsConfigFile", cluster.tls_file
 
     produce([f"k{n}:x{n}" for n in range(8)], "-K", ":", *login("sender"))
     assert len(bodies("x", "--since", "1h", *login("app"))) == 8 and bodies("--key", "k3", *login("app")) == ["x3"]
+    (hit,), _ = find("x3", *login("app"))
+    described = subprocess.run([MQADMIN, "message", "describe", "T", hit["msgId"], *login("support")], capture_output=True,
+                               text=True, timeout=WAIT_S, check=False)
+    assert hit["offsetMsgId"] in described.stdout, described
     found, notices = find("x", *login("sender"), want=1)
     assert not found and "no permission" in notices and "nothing found" not in notices, notices
 
