@@ -110,13 +110,23 @@ static int make_temporary_folder(struct dev *dev, struct conf *conf, struct err 
     return 0;
 }
 
+static bool has_archive_folder(const struct settings *s)
+{
+    char path[PATH_MAX];
+    return snprintf(path, sizeof path, "%s/%s", s->store_dir, s->broker_name) < PATH_MAX &&
+           access(path, F_OK) == 0;
+}
+
 /* Retention by topic and compaction need an archive. It lies in the store's folder, under the broker's name. */
 static int add_archive(struct conf *conf, struct err *err)
 {
     struct settings *s = conf->settings;
-    /* With an archive, logMaxBytes would no longer limit the folder. */
-    if (settings_archives(s) || s->archive.abandons || s->log_max_bytes > 0)
+    /* With an archive, logMaxBytes would no longer limit the folder. But an earlier run's archive has messages. */
+    if (settings_archives(s) || s->archive.abandons || (s->log_max_bytes > 0 && !has_archive_folder(s)))
         return 0;
+    if (s->log_max_bytes > 0)
+        LOG_WARN("logMaxBytes does not limit the archive that an earlier run has made in this folder",
+                 "see=archiveAbandon");
     char here[PATH_MAX] = "", url[sizeof "file://" + sizeof here + SETTINGS_DIR_MAX];
     if (s->store_dir[0] != '/' && !getcwd(here, sizeof here))
         return err_set(err, ERR_IO, "--data: the current folder has no path: %s", strerror(errno));

@@ -61,6 +61,17 @@ def keeps_a_named_folder(root):
     assert dev.client().read_all("T") == [b"kept"] and routed_to(dev.client(), "T") == dev.address
 
 
+def a_limit_keeps_the_archive_of_an_earlier_run(root):
+    DevBroker(root, "--data", "limited", "-D", "logMaxBytes=1g").stop()
+    assert not Path(root, "limited/dev-broker").exists()
+    dev = DevBroker(root, "--data", "used")
+    dev.client().put("T", b"kept")
+    until(lambda: any(path.is_file() for path in Path(root, "used/dev-broker").rglob("*")), "the archive is in use")
+    dev.stop()
+    assert DevBroker(root, "--data", "used", "-D", "logMaxBytes=1g").client().read_all("T") == [b"kept"]
+    assert Path(root, "dev.log").read_text().count("logMaxBytes does not limit the archive") == 1
+
+
 def refuses_the_store_of_a_real_broker(root):
     replica = brokers.Group(root, 1).start()
     replica.stop()
@@ -247,6 +258,7 @@ def nearly_full_disk(root):
 
 if __name__ == "__main__":
     MAY_MOUNT = len(sys.argv) > 1 and disks.may_mount()
-    TESTS = (leaves_nothing_behind, keeps_a_named_folder, refuses_the_store_of_a_real_broker, bad_input, behind_mapped_ports,
+    TESTS = (leaves_nothing_behind, keeps_a_named_folder, a_limit_keeps_the_archive_of_an_earlier_run,
+             refuses_the_store_of_a_real_broker, bad_input, behind_mapped_ports,
              first_use, daily_work_has_no_dead_end, dead_letters_of_a_grpc_group_go_where_it_reads, tools, nearly_full_disk)
     sys.exit(brokers.run((test.__name__, test) for test in TESTS))
