@@ -30,25 +30,37 @@ static bool is_lite_group(struct site site, const struct route_broker *b, const 
     return is_lite;
 }
 
+static bool has_retry_offset(const struct lags *l)
+{
+    for (uint32_t i = 0; i < l->count; i++)
+        if (str_starts(str_of(l->rows[i].queue.topic), RETRY_PREFIX) && l->rows[i].offset >= 0)
+            return true;
+    return false;
+}
+
 /* An offset in the retry topic proves nothing, since it stays when a group changes to gRPC's clients. */
-int consumers_check_retries(struct site site, const struct route *groups, const char *group, struct err *err)
+int consumers_check_retries(struct site site, const struct route *groups, const char *group, bool *is_unsure,
+                            struct err *err)
 {
     struct lags l = {0};
     struct err ignored;
-    bool pops = false, pulls = false;
+    bool has_popped = false, only_pops = false, pulls = false;
     for (const struct route_broker *b = groups->brokers; b < groups->brokers + groups->broker_count; b++) {
         struct json_doc *members;
-        if (consumers_members(site, b, group, &members, &ignored) != 0)
-            pops |= (consumers_lags(site, b, group, NULL, &l, &ignored) == 0 && l.pop) ||
-                    is_lite_group(site, b, group);
-        else if (str_is(json_get_str(json_root(members), "consumeType"), "CONSUME_POP"))
-            pops = true;
-        else
+        if (consumers_members(site, b, group, &members, &ignored) != 0) {
+            has_popped |= consumers_lags(site, b, group, NULL, &l, &ignored) == 0 && l.pop;
+            only_pops |= is_lite_group(site, b, group);
+        } else if (str_is(json_get_str(json_root(members), "consumeType"), "CONSUME_POP")) {
+            only_pops = true;
+        } else {
             pulls = true;
+        }
         json_free(members);
     }
+    only_pops |= has_popped && !has_retry_offset(&l);
+    *is_unsure = has_popped && !pulls && !only_pops;
     free(l.rows);
-    if (pulls || !pops)
+    if (pulls || !only_pops)
         return 0;
     return err_set(
         err, ERR_INVALID,
