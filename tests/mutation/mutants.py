@@ -134,6 +134,8 @@ class Finder:
         children = list(node.get_children())
         conditions, statements = self.roles(node, children)
         for child in children:
+            if child.extent.start.file and child.extent.start.file.name != self.path:
+                continue  # A function may include a table. Its offsets are those of another file.
             if child in conditions:
                 self.condition(child)
             elif child in statements:

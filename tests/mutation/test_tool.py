@@ -34,6 +34,7 @@ int main(void)
         else
             end++;
     ENSURE(sum >= -TWICE(SIZE + 1));
+#include "rows.def"
     bool flag = true;
     printf("%d %d %d\n", sum, (int)(end - text), flag || unused);
 }
@@ -60,6 +61,7 @@ def build(root):
     """Builds the program with all its mutants, and returns their descriptions."""
     os.chdir(root)
     Path("program.c").write_text(PROGRAM)
+    Path("rows.def").write_text("text[0] = sum + 1;\n")  # What a function includes has no mutants.
     found = mutants.find("program.c", ["-std=c11"])
     Path("mutated.c").write_bytes(mutants.build_in("program.c", {mutant: number for number, mutant in enumerate(found)}))
     subprocess.run(["cc", "-std=c11", "-D_GNU_SOURCE", "-w", f"-I{TOP}", "-o", "program", "mutated.c"], check=True)
@@ -118,6 +120,7 @@ def a_test_cannot_write_outside_or_run_for_ever(root):
 def an_earlier_sample_leaves_no_mutant_in_the_build(root):
     os.chdir(root)
     Path("program.c").write_text(PROGRAM)
+    Path("rows.def").write_text("text[0] = sum + 1;\n")  # What a function includes has no mutants.
     Path("b/obj").mkdir(parents=True)
     Path("Makefile").write_text(".SECONDARY:\nlibrary: b/obj/program.o; cp $< $@\n"
                                 "b/obj/%.o: b/mutated/%.c; cp $< $@\nb/obj/%.o: %.c; cp $< $@\n")
