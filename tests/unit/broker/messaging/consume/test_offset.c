@@ -2,8 +2,9 @@
  * Consumer offsets: gathered, one proposal at a time, and stored before a query sees them; and where a
  * new group begins.
  */
-#define RIG_MODULES \
-    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
+#define RIG_MODULES                                                                               \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
+        MODULE_leadership
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/process/rig.h"
 

@@ -1,6 +1,7 @@
 /* How subscriptions to lite topics are changed, taken over and given up, and when clients and lite topics expire. */
-#define RIG_MODULES \
-    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
+#define RIG_MODULES                                                                               \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
+        MODULE_second
 #include "broker/state/readers/tombstones.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "tests/unit/broker/messaging/lite/lite_requests.h"

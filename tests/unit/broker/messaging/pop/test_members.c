@@ -1,6 +1,7 @@
 /* How long the filter of a group's member is kept, and how the members with different filters find their messages. */
-#define RIG_MODULES \
-    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
+#define RIG_MODULES                                                                               \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
+        MODULE_leadership, MODULE_second
 #include "broker/messaging/consume/harvest.h"
 #include "broker/state/leases/pop_filters.h"
 #include "tests/unit/broker/messaging/pop/clocked_pops.h"

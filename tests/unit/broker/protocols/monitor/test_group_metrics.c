@@ -1,8 +1,9 @@
 /* test_group_metrics.c - what /metrics says about the group: only its leader says it, in a bounded number of rows. */
 #include <stdio.h>
 
-#define RIG_MODULES \
-    MODULE_stuck, MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
+#define RIG_MODULES                                                                      \
+    MODULE_stuck, MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, \
+        MODULE_admin_handlers, MODULE_deliver
 #include "broker/pipeline/replica/leaders.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/protocols/monitor/group_metrics.h"

@@ -6,7 +6,7 @@
 
 #define RIG_MODULES                                                                               \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
-        MODULE_second
+        MODULE_second, MODULE_deliver
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/storage/retention/laggards.h"
