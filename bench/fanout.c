@@ -6,7 +6,7 @@
  * The groups are spread over the connections to the leader at 127.0.0.1:PORT. Each sends a heartbeat, and then keeps a
  * long poll on every queue, from offset 0. A pull has a JSON header, and commits the offset at which the previous one
  * began. Every SEND_EVERY_MS the program sends a message to the next queue, if all groups have the one before, so each
- * pull brings one message. It prints "ready" when every pull commits, and runs until it is killed.
+ * pull brings one message. From when every pull commits, it prints a line before each send. It runs until it is killed.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -124,8 +124,8 @@ static void send_next(void *caller)
     timer_start(&send_timer, SEND_EVERY_MS);
     if (awaited > 0)
         return;
-    if (sent == 2 * queue_count) {
-        puts("ready");
+    if (sent >= 2 * queue_count) {
+        puts("delivered");
         fflush(stdout);
     }
     awaited = group_count;

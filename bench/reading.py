@@ -1,6 +1,7 @@
 """Sections "fanout" and "cold" of bench/run.py: the brokers' processor time for a message that they deliver.
 
-With BEFORE, the programs in that folder run in turns with this version's, under the same load generators.
+With BEFORE, the programs in that folder are measured too, under the same load generators. What a ratio compares runs in
+turns: the two versions in `fanout`, and the layouts in `cold`.
 """
 import contextlib
 import json
@@ -8,17 +9,17 @@ import os
 import resource
 import statistics
 import subprocess
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from types import SimpleNamespace
 
-from measure import MESSAGE_BYTES, RUN_SECONDS, RUNS, mqperf, report, wiped
+from measure import MESSAGE_BYTES, RUNS, mqperf, report, wiped
 from prices import make_cold
 from replicas import Cluster, programs
 
 BEFORE = os.environ.get("BEFORE")
 GROUPS, QUEUES = 1000, 4
+FANOUT_MESSAGES = 40  # in each run, ten a second
 CONNECTIONS = [int(n) for n in os.environ.get("FANOUT_CONNECTIONS", "10 1000").split()]
 BACKLOG = int(os.environ.get("COLD_BACKLOG", "50000"))
 LAYOUTS = {"written in batches": ("batches", 1, ("-b", "32")),
@@ -47,13 +48,11 @@ def processor_us(c: Cluster) -> float:
                for path in Path(f"/proc/{c.pid(f'g0-n{n}')}/task").glob("*/schedstat")) / 1000
 
 
-def delivery_us(c: Cluster, load: Callable[[], object]) -> float:
-    def delivered() -> float:
-        return float(sum(c.metrics(n, 10)["ledgermq_messages_out_total"] for n in c.members))
-
-    first, begin_us = delivered(), processor_us(c)
-    load()
-    return (processor_us(c) - begin_us) / (delivered() - first)
+def cost_us(c: Cluster, deliver: Callable[[], int]) -> float:
+    """Returns the brokers' time for one message. `deliver` returns how many it has had delivered."""
+    begin_us = processor_us(c)
+    count = deliver()
+    return (processor_us(c) - begin_us) / count
 
 
 def fanout_us(version: str | None, connections: int) -> float:
@@ -62,13 +61,14 @@ def fanout_us(version: str | None, connections: int) -> float:
         port = BROKER_PORT + c.base + 10 * c.wait_leader(10)
         command = [os.path.join(programs(), "fanout"), *map(str, (port, "tail", QUEUES, GROUPS, connections))]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as groups:
-            try:
-                if not groups.stdout or groups.stdout.readline() != b"ready\n":
-                    raise RuntimeError("the groups have not started")
-                cost = delivery_us(c, lambda: time.sleep(RUN_SECONDS))
-                if groups.poll() is not None:
+            def await_messages(count: int) -> int:
+                if not all(groups.stdout and groups.stdout.readline() for _ in range(count)):
                     raise RuntimeError("the groups have failed")
-                return cost
+                return count * GROUPS
+
+            try:
+                await_messages(1)
+                return cost_us(c, lambda: await_messages(FANOUT_MESSAGES))
             finally:
                 groups.kill()
 
@@ -100,10 +100,15 @@ def cold_us(c: Cluster, topic: str, group: str) -> tuple[float, float]:
     """Returns the broker's time for a message, and the messages per second."""
     command = [os.path.join(programs(), "consume"), c.namesrv, topic, group, str(BACKLOG * 9 // 10), "poll"]
     output: list[bytes] = []
+
+    def consume() -> int:
+        first = c.metrics(0, 10)["ledgermq_messages_out_total"]
+        output.append(subprocess.check_output(command))
+        return int(c.metrics(0, 10)["ledgermq_messages_out_total"] - first)
+
     touch_memory(c)
     make_cold(c)
-    cost = delivery_us(c, lambda: output.append(subprocess.check_output(command)))
-    return cost, json.loads(output[0])["messagesPerSecond"]
+    return cost_us(c, consume), json.loads(output[0])["messagesPerSecond"]
 
 
 def cold_layouts(version: str | None) -> None:
