@@ -143,6 +143,7 @@ struct topic_rec {
         bool is_unsaved;
     } last_send;
     struct cursors *cursors;         /* of all groups on this topic */
+    struct cursors *found_cursors;   /* the last of them that was searched for, or NULL */
     struct lock *locks;              /* of its queues: a hash table */
     struct lease_queue_rec *leases;  /* of all groups on this topic: a list */
     uint32_t fifo_lease_queues;      /* So many of them are consumed in order. */

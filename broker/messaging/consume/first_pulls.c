@@ -3,7 +3,7 @@
 
 #include "broker/state/base/hash.h"
 #include "common/base/mem.h"
-#include "common/base/table.h"
+#include "common/base/table_sparse.h"
 
 #define ROWS_MAX 100000u /* Limits the table to about 9 MB. */
 

@@ -19,7 +19,7 @@
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
 #include "common/base/mem.h"
-#include "common/base/table.h"
+#include "common/base/table_sparse.h"
 #include "proto/command.pb-c.h"
 
 #define COMMITS_PER_ENTRY 1024u

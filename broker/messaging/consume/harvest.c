@@ -59,7 +59,72 @@ struct harvest {
     struct candidate candidates[];
 };
 
+/* With the state at entry `applied`, an unfiltered crop depends only on the other members. */
+struct crop_key {
+    dl_index_t applied;
+    uint64_t from, end;
+    uint32_t topic_uid, queue_id, count_max;
+};
+
+struct last_crop {
+    struct crop_key key;
+    struct crop crop; /* It has one reference on its body. */
+};
+
 static void begin_round(struct harvest *h);
+
+/* ---- sharing ---- */
+
+/* Returns the leases of a group that has switched from POP, or NULL. A consumer that seeks back wants every message. */
+static const struct lease_queue *leases_to_respect(const struct front *f, const struct harvest_order *o)
+{
+    const struct topic *t = o->skips_acknowledged ? state_topic_by_uid(f->state, o->topic_uid) : NULL;
+    const struct lease_queue *leases = t ? state_lease_queue(f->state, o->group, t, o->queue_id) : NULL;
+    uint64_t committed;
+    bool continues = leases && state_offset(f->state, o->group, o->topic, o->queue_id, &committed) == 0 &&
+                     o->from >= committed;
+    return continues ? leases : NULL;
+}
+
+static bool may_share(const struct front *f, const struct harvest_order *o)
+{
+    return o->last_crop && !o->filter && !leases_to_respect(f, o);
+}
+
+static struct crop_key key_of(const struct front *f, const struct harvest_order *o, uint64_t end)
+{
+    return (struct crop_key){
+        state_place(f->state).index, o->from, end, o->topic_uid, o->queue_id, o->count_max};
+}
+
+static bool is_same_key(struct crop_key a, struct crop_key b)
+{
+    return a.applied == b.applied && a.from == b.from && a.end == b.end && a.topic_uid == b.topic_uid &&
+           a.queue_id == b.queue_id && a.count_max == b.count_max;
+}
+
+/* A harvest that has read no file has not waited, so the state is still that of its start. */
+static void offer_crop(const struct harvest *h)
+{
+    if (h->from_file || h->crop.count == 0 || h->crop.body->cap > SMALL_READ_BYTES ||
+        !may_share(h->f, &h->order))
+        return;
+    struct last_crop *last = h->order.last_crop;
+    buf_unref(last->crop.body);
+    *last = (struct last_crop){key_of(h->f, &h->order, h->asked_end), h->crop};
+    buf_ref(last->crop.body);
+}
+
+struct last_crop *last_crop_new(void)
+{
+    return mem_new(1, sizeof(struct last_crop));
+}
+
+void last_crop_free(struct last_crop *last)
+{
+    buf_unref(last->crop.body);
+    free(last);
+}
 
 /* ---- the end ---- */
 
@@ -94,6 +159,7 @@ static void finish(struct harvest *h, int err)
         failures_note(h->group_progress,
                       (struct group_queue){h->order.group, h->order.topic_uid, h->order.queue_id},
                       h->crop.next, h->crop.what);
+    offer_crop(h);
     h->order.done(h->order.arg, &h->crop);
     buf_unref(h->crop.body);
     free(h->machine);
@@ -296,23 +362,11 @@ static void read_bytes(struct harvest *h)
 
 /* ---- rows ---- */
 
-/* Returns the leases of a group that has switched from POP, or NULL. A consumer that seeks back wants every message. */
-static const struct lease_queue *leases_to_respect(const struct harvest *h)
-{
-    const struct harvest_order *o = &h->order;
-    const struct topic *t = o->skips_acknowledged ? state_topic_by_uid(h->f->state, o->topic_uid) : NULL;
-    const struct lease_queue *leases = t ? state_lease_queue(h->f->state, o->group, t, o->queue_id) : NULL;
-    uint64_t committed;
-    bool continues = leases && state_offset(h->f->state, o->group, o->topic, o->queue_id, &committed) == 0 &&
-                     o->from >= committed;
-    return continues ? leases : NULL;
-}
-
 /* Make candidates of those that may pass, up to `wanted`. *bytes: the body's length with them. False: no more fit. */
 static bool take_rows(struct harvest *h, const struct index_row *rows, uint32_t n, uint32_t wanted,
                       uint32_t *bytes)
 {
-    const struct lease_queue *leases = leases_to_respect(h);
+    const struct lease_queue *leases = leases_to_respect(h->f, &h->order);
     const struct topic *t = state_topic(h->f->state, h->order.topic);
     dl_pos_t local_begin = state_local_begin(h->f->state, t);
     for (const struct index_row *r = rows; r < rows + n && h->count < wanted; r++) {
@@ -362,13 +416,12 @@ static int find_candidates(struct harvest *h, uint32_t *bytes)
 /* The client's unread responses count, so that it is slowed down before its connection is closed. One read always
  * fits, however large it is. A small one, as at a queue's end, may exceed the budget by a quarter: otherwise lagging
  * consumers would delay those that keep up. */
-static bool fits_budget(const struct harvest *h, uint32_t bytes)
+static bool fits_budget(const struct front *f, const struct harvest_order *o, uint32_t bytes)
 {
-    const struct front_counters *counters = h->f->counters;
-    uint64_t used = counters->cold_read_bytes + counters->sql_waiting_bytes;
-    if (h->order.handle.id != 0)
-        used += client_handle_backlog(&h->order.handle);
-    uint64_t budget = (uint64_t)h->f->settings->reads_max_bytes;
+    uint64_t used = f->counters->cold_read_bytes + f->counters->sql_waiting_bytes;
+    if (o->handle.id != 0)
+        used += client_handle_backlog(&o->handle);
+    uint64_t budget = (uint64_t)f->settings->reads_max_bytes;
     return used == 0 || used + bytes <= budget + (bytes <= SMALL_READ_BYTES ? budget / 4 : 0);
 }
 
@@ -394,7 +447,7 @@ static void begin_round(struct harvest *h)
         return;
     }
     bytes += leave_gap(h);
-    if (!fits_budget(h, bytes)) {
+    if (!fits_budget(h->f, &h->order, bytes)) {
         LOG_WARN_EVERY(10000, "readsMaxBytes slows consumers down", "group=%s topic=%s", h->order.group.p,
                        h->order.topic.p);
         fail(h, "too many messages are being read (readsMaxBytes)", ERR_BUSY);
@@ -406,9 +459,24 @@ static void begin_round(struct harvest *h)
     read_bytes(h);
 }
 
+/* Returns true if the order has got the crop of the one before it. */
+static bool takes_last_crop(const struct front *f, const struct harvest_order *o)
+{
+    if (!may_share(f, o) || !is_same_key(o->last_crop->key, key_of(f, o, o->end)) ||
+        !fits_budget(f, o, o->last_crop->crop.body->cap))
+        return false;
+    struct crop crop = o->last_crop->crop; /* `done` may start another harvest. */
+    buf_ref(crop.body);
+    o->done(o->arg, &crop);
+    buf_unref(crop.body);
+    return true;
+}
+
 void harvest_start(const struct front *f, const struct group_progress *group_progress,
                    const struct harvest_order *order)
 {
+    if (takes_last_crop(f, order))
+        return;
     const struct sql *sql = filter_sql(order->filter);
     struct harvest *h =
         mem_resize(NULL, 1, sizeof *h + MAX(order->count_max, SQL_ROUND_MIN) * sizeof h->candidates[0]);

@@ -60,7 +60,7 @@ struct pull {
     uint32_t topic_uid;   /* which topic of this name: it may be deleted and made again */
     dl_index_t reset;     /* the last one under which guard.c has let it pass; 0: none */
     uint64_t poll_end_ms; /* It saves held.until_ms during wait_for_capacity. */
-    bool may_wait, may_lack_offset, commits, is_browsing;
+    bool may_wait, was_woken, may_lack_offset, commits, is_browsing;
     enum pull_status rewind_status; /* See rewind.h for these four. */
     bool obeys, can_seek, prefetches;
     bool is_shared; /* The members of its group share their offsets. */
@@ -235,6 +235,7 @@ static void on_wake(struct held *w, enum hold_end why)
         answer(p, PULL_NOTHING_NEW, "SUBSCRIPTION_CHANGED", (uint64_t)p->offset, b, NULL);
         return;
     }
+    p->was_woken = true;
     p->may_wait = why == HOLD_NEWS;
     run(p);
 }
@@ -384,6 +385,7 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .client = pending_client(p->request),
                                   .pull_bytes = p->held.bytes,
                                   .skips_acknowledged = p->is_shared,
+                                  .last_crop = p->was_woken ? p->pulling->last_crop : NULL,
                                   .done = on_harvested,
                                   .arg = p};
     harvest_start(p->f, p->pulling->group_progress, &order);
@@ -431,14 +433,18 @@ static void on_placed(void *arg, int err, const struct state_result *refused)
  * B begins at the end of the queue, and nobody ever handles 5 to 9. */
 static void place(struct pull *p)
 {
-    uint64_t known;
-    p->placed = gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &known) == 0 ||
-                standby_is_on(p->f->settings, p->f->state);
-    if (p->placed)
-        run(p);
-    else if (gather_commit(p->pulling->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset,
-                           on_placed, p) != 0)
+    if (gather_commit(p->pulling->gather, p->group, p->topic, p->queue_id, (uint64_t)p->offset, on_placed,
+                      p) != 0)
         fail(p, "the group's place on this queue cannot be stored", ERR_BUSY);
+}
+
+static bool is_placed(struct pull *p)
+{
+    uint64_t known;
+    p->placed = p->placed ||
+                gather_offset(p->pulling->gather, p->group, p->topic, p->queue_id, &known) == 0 ||
+                standby_is_on(p->f->settings, p->f->state);
+    return p->placed;
 }
 
 /* ---- begin, and begin again ---- */
@@ -568,7 +574,7 @@ static void run(struct pull *p)
         answer(p, PULL_OFFSET_MOVED, "OFFSET_OVERFLOW_BADLY", new_offset(p, b), b, NULL);
     } else if (!p->is_browsing && turned_away(p, b)) {
         return;
-    } else if (!p->placed) {
+    } else if (!is_placed(p)) {
         place(p);
     } else if (p->offset == (int64_t)b.max) {
         nothing(p, PULL_NOTHING_NEW, "OFFSET_OVERFLOW_ONE", b);

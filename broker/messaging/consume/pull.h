@@ -32,6 +32,7 @@ struct pulling {
     struct guard *guard;
     struct rewind *rewind;
     struct hold *hold;
+    struct last_crop *last_crop;
     struct filters *filters;
     struct member_copies *member_copies;
     struct subscription_queries *subscription_queries;
@@ -55,8 +56,8 @@ struct pull_result {
     const char *reason; /* a name for the exact case, such as OFFSET_TOO_SMALL */
     uint64_t next_offset, min_offset, max_offset;
     uint32_t suggested_broker; /* which replica to ask next (suggest.h) */
-    struct buf
-        *messages;      /* The stored messages are handed over. It is NULL unless the status is PULL_FOUND. */
+    struct buf *
+        messages; /* A reference is handed over, for reading only. It is NULL unless the status is PULL_FOUND. */
     int64_t history_id; /* see rewind.h; 0: the reader is not checked */
     struct browse_history browsed;
 };

@@ -22,8 +22,10 @@ struct amount {
 
 /* Begin with zeroed memory and born_ms. Times are monotonic. */
 struct meter {
-    uint64_t born_ms, added_ms;
     struct amount steps[METER_SPANS][METER_STEPS + 1]; /* rings */
+    uint64_t born_ms, added_ms;
+    struct amount
+        newest; /* It belongs to the steps of added_ms, and is kept here so that adding touches no ring. */
 };
 
 struct reading {

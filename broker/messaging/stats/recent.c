@@ -3,7 +3,7 @@
 
 #include "broker/state/base/names.h"
 #include "common/base/mem.h"
-#include "common/base/table.h"
+#include "common/base/table_sparse.h"
 #include "common/protocol/message.h"
 
 /* A client of a group. Its names are kept once for all its rows. */

@@ -16,7 +16,7 @@
 #include "broker/pipeline/request/pending.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
-#include "common/base/table.h"
+#include "common/base/table_sparse.h"
 #include "common/protocol/codes.h"
 
 #define EXPIRED_AT_ONCE 1000u               /* members; more go in the next turns */

@@ -441,6 +441,17 @@ static bool broadcasters_may_differ(const struct member_copies *m, struct str gr
     return may_lack_member && strcmp(s->expression, "*") != 0; /* That filter skips nothing. */
 }
 
+/* Every pull asks this, so a yes is remembered in the subscription. Only a new filter on either side can change it. */
+static bool copies_agree(const struct member_copies *m, const struct client_group *g,
+                         const struct subscription *s)
+{
+    uint64_t edition = m->subscriptions.editions + 1;
+    if (s->agreed_at != edition && member_copies_differing(m, str_of(g->name), str_of(s->topic), s))
+        return false;
+    ((struct subscription *)s)->agreed_at = edition;
+    return true;
+}
+
 bool member_copies_dispute(const struct member_copies *m, const struct client_group *g,
                            const struct subscription *s, const struct pending *pull)
 {
@@ -448,7 +459,7 @@ bool member_copies_dispute(const struct member_copies *m, const struct client_gr
         return false;
     if (g->model.broadcasting)
         return broadcasters_may_differ(m, str_of(g->name), s);
-    if (s->filter_count == 1 && !member_copies_differing(m, str_of(g->name), str_of(s->topic), s))
+    if (s->filter_count == 1 && copies_agree(m, g, s))
         return false;
     if (!pull)
         return true;

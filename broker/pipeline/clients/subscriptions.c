@@ -159,6 +159,7 @@ static void set_newest(struct subscriptions *all, struct subscribed_topic *t,
     t->s.expression = s->expression;
     t->s.edition = s->edition;
     t->s.version = use->version;
+    t->s.agreed_at = 0;
     t->newest = use;
 }
 

@@ -5,6 +5,7 @@
  * The few fields that the broker acts on are read out of it.
  */
 #include "broker/state/internal.h"
+#include "common/base/table_sparse.h"
 #include "common/json/json.h"
 #include "common/model/model.h"
 #include "common/protocol/catalogue.h"

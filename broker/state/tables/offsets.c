@@ -17,6 +17,7 @@
 
 #include "broker/state/internal.h"
 #include "broker/state/tables/request_modes.h"
+#include "common/base/table_sparse.h"
 
 #define CURSORS_KEY_MAX (4 + GROUP_NAME_MAX)
 
@@ -51,16 +52,19 @@ static uint32_t cursors_key(uint32_t uid, struct str group, uint8_t *key)
     return (uint32_t)(4 + group.len);
 }
 
+/* A pull asks a dozen times for the same group, and many topics have only one. So the topic remembers the last one. */
 static struct cursors *cursors_find(const struct state *s, const struct topic_rec *t, struct str group)
 {
-    uint8_t key[CURSORS_KEY_MAX];
-    if (group.len == 0 || group.len > GROUP_NAME_MAX)
+    struct cursors *c = t->found_cursors;
+    if (c && str_eq(group, (struct str){(const char *)c->key + 4, c->key_len - 4}))
+        return c;
+    if (!t->cursors || group.len == 0 || group.len > GROUP_NAME_MAX)
         return NULL;
+    uint8_t key[CURSORS_KEY_MAX];
     uint32_t len = cursors_key(t->t.uid, group, key);
-    /* Many topics have one group only: that saves a search in a large table. */
-    struct cursors *c = t->cursors;
-    if (c && (c->key_len != len || memcmp(c->key, key, len) != 0))
-        HASH_FIND(hh, s->cursors, key, len, c);
+    HASH_FIND(hh, s->cursors, key, len, c);
+    if (c)
+        c->topic->found_cursors = c;
     return c;
 }
 
@@ -98,6 +102,7 @@ static struct cursors *cursors_add(struct state *s, struct topic_rec *t, struct 
 static void cursors_remove(struct state *s, struct cursors *c)
 {
     walks_leave(&s->walks, c);
+    c->topic->found_cursors = NULL;
     HASH_DELETE(hh, s->cursors, c);
     DL_DELETE2(c->topic->cursors, c, topic_prev, topic_next);
     DL_DELETE2(c->group->list, c, group_prev, group_next);

@@ -651,6 +651,45 @@ START_TEST(a_relayed_offset_rides_once)
 }
 END_TEST
 
+/* Each follows a pull of all messages of queue 0, and another such pull follows it. */
+static const struct {
+    const char *queue, *tags, *count_max, *found;
+} neighbours[] = {
+    {"0", "*", "32", "ab"}, {"0", "b", "32", "b"}, {"0", "*", "1", "a"}, {"1", "*", "32", "cd"}};
+
+static void ask_send(int32_t opaque, const char *queue, char tag)
+{
+    const char properties[] = {'T', 'A', 'G', 'S', 1, tag, 2, 0};
+    rig_ask(opaque, SEND_MESSAGE, SEND_FIELDS("T", queue, properties));
+}
+
+static bool has_tags(int32_t opaque, const char *tags)
+{
+    struct str body = rig_answer(opaque)->body;
+    size_t at = 0;
+    for (struct message m; *tags; tags++, at += m.total_size)
+        if (message_decode((const uint8_t *)body.p + at, body.len - at, true, &m) != 0 ||
+            message_property(m.properties, "TAGS").p[0] != *tags)
+            return false;
+    return at == body.len;
+}
+
+START_TEST(pulls_that_are_woken_together_each_get_what_they_asked_for)
+{
+    for (int i = 0; i < 3; i++)
+        ask_send(20 + i, "1", 'x');
+    rig_settle();
+    pull(1, "0", "3", SUSPENDED, "*");
+    rig_ask(2, PULL_MESSAGE, PULL_FIELDS("T", neighbours[_i].queue, "3", SUSPENDED, neighbours[_i].tags),
+            "maxMsgNums", neighbours[_i].count_max);
+    pull(3, "0", "3", SUSPENDED, "*");
+    for (int i = 0; i < 4; i++)
+        ask_send(10 + i, i < 2 ? "0" : "1", (char)('a' + i));
+    rig_settle();
+    ck_assert(has_tags(1, "ab") && has_tags(2, neighbours[_i].found) && has_tags(3, "ab"));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("pull");
@@ -663,6 +702,8 @@ int main(void)
     tcase_add_test(t, what_is_not_known_is_refused_to_whom_does_not_look_again);
     tcase_add_test(t, the_answer_is_bounded_but_never_empty);
     tcase_add_test(t, arrival_wakes);
+    tcase_add_loop_test(t, pulls_that_are_woken_together_each_get_what_they_asked_for, 0,
+                        sizeof neighbours / sizeof neighbours[0]);
     tcase_add_test(t, a_filter_skips_without_answering);
     tcase_add_test(t, equal_hashes_are_told_apart);
     tcase_add_test(t, a_changed_subscription_ends_a_held_pull);

@@ -186,6 +186,19 @@ START_TEST(members_that_agree_need_no_heartbeat_after_a_restart)
 }
 END_TEST
 
+START_TEST(an_agreement_ends_with_a_new_filter_among_the_copies)
+{
+    store_tags("AB");
+    join(2, "b", PUSHES, "B");
+    ck_assert_str_eq(read_tags(1, 0, 0), "B");
+    receive_text("g", STR("a"), 30000,
+                 STR("{\"clientID\":\"a\",\"subscriptions\":[{\"topic\":\"T\",\"subString\":\"A\"}]}"));
+    member_copies_send_all(other_copies, SELF);
+    ck_assert(copies_differ(&rig.f));
+    ck_assert_str_eq(read_tags(1, 0, 0), "unknown");
+}
+END_TEST
+
 START_TEST(a_client_id_names_a_filter_unless_its_processes_differ)
 {
     join(1, "a", PUSHES, "A");
@@ -289,6 +302,7 @@ int main(void)
     tcase_add_test(t, a_process_that_leaves_takes_no_copy_of_its_twin_along);
     tcase_add_loop_test(t, no_member_gets_the_filter_of_another_after_a_restart, 0, 2);
     tcase_add_loop_test(t, members_that_agree_need_no_heartbeat_after_a_restart, 0, 2);
+    tcase_add_test(t, an_agreement_ends_with_a_new_filter_among_the_copies);
     tcase_add_test(t, a_client_id_names_a_filter_unless_its_processes_differ);
     tcase_add_test(t, a_row_beyond_a_limit_is_ignored);
     tcase_add_test(t, many_copies_are_passed_on_in_several_hints);
