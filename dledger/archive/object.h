@@ -48,6 +48,8 @@ struct object_draft {
     const uint8_t *bytes; /* The `at` of a message counts from here, unless there are parts. */
     const struct str *parts;
     struct rows queues, messages, positions, keys;
+    /* If set, object_write reuses this unshared buffer or NULL, and leaves a reference to its result here. */
+    struct buf **reused;
 };
 
 struct object_draft object_draft_new(void);

@@ -1,16 +1,13 @@
 /* object_write.c - lays out an object; see object.h. */
-#include <sys/mman.h>
 #include <sys/param.h>
 
 #include "common/base/crc.h"
 #include "dledger/archive/object.h"
 
-#define BLOCK_MAX_BYTES   (512u << 10) /* of its messages, unless it has only one */
-#define SHARED_MAX_BYTES  (64u << 10)  /* of a block with several queues */
-#define OBJECT_MAX_BYTES  (1u << 30)
-#define ROW_BYTES_GUESS   24u
-#define OWN_MAPPING_BYTES (32u << 20) /* From this size on, glibc maps each allocation anew. */
-#define HUGE_PAGE_BYTES   (2u << 20)
+#define BLOCK_MAX_BYTES  (512u << 10) /* of its messages, unless it has only one */
+#define SHARED_MAX_BYTES (64u << 10)  /* of a block with several queues */
+#define OBJECT_MAX_BYTES (1u << 30)
+#define ROW_BYTES_GUESS  24u
 
 static const uint32_t page_rows[OBJECT_TABLES] = {
     [TABLE_RUNS] = 128, [TABLE_POSITIONS] = 1024, [TABLE_KEYS] = 2048};
@@ -161,14 +158,15 @@ static struct rows write_pages(struct writer *w, enum object_table table, const 
     return root;
 }
 
-/* Huge pages spare a full object its 8,000 page faults. A buffer that is kept would too, but would cost an idle leader
- * that much memory. */
-static struct buf *new_buffer(size_t cap)
+static struct buf *take_buffer(const struct object_draft *d, size_t bytes)
 {
-    struct buf *b = buf_new(cap);
-    size_t skipped = -(uintptr_t)b->data % HUGE_PAGE_BYTES;
-    if (cap >= OWN_MAPPING_BYTES)
-        (void)madvise(b->data + skipped, (cap - skipped) / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES, MADV_HUGEPAGE);
+    struct buf *b = d->reused ? *d->reused : NULL;
+    if (!b || b->cap < bytes) {
+        buf_unref(b);
+        return buf_new(bytes + bytes / 64);
+    }
+    ENSURE(atomic_load(&b->refs) == 1);
+    b->len = 0;
     return b;
 }
 
@@ -184,7 +182,7 @@ struct buf *object_write(const struct object_draft *d, const struct block_key *k
         o->oldest_ms = MIN(o->oldest_ms, message_at(&w, i)->store_ms);
         o->newest_ms = MAX(o->newest_ms, message_at(&w, i)->store_ms);
     }
-    w.out = (struct bld){.b = new_buffer(guess + guess / 64), .max_bytes = OBJECT_MAX_BYTES};
+    w.out = (struct bld){.b = take_buffer(d, guess), .max_bytes = OBJECT_MAX_BYTES};
     for (uint32_t i = 0; i < d->queues.count; i++)
         add_queue(&w, rows_at(&d->queues, i));
     close_block(&w);
@@ -202,5 +200,7 @@ struct buf *object_write(const struct object_draft *d, const struct block_key *k
     o->size = w.out.b->len;
     rows_release(&w.runs);
     rows_release(&w.rows);
+    if (d->reused)
+        *d->reused = buf_ref(w.out.b);
     return bld_take(&w.out);
 }

@@ -11,12 +11,15 @@
 #include "common/base/mem.h"
 
 #define STRETCHES_PER_RETENTION 4u /* so that messages expire soon after their time */
+/* Under load the next object takes over the last one's buffer, whose pages the kernel would have to supply anew. */
+#define SPARE_KEPT_MS 5000u
 
 struct append {
     struct change change; /* first */
     struct appender *appender;
     struct stretch *stretch;
     struct log_span log;
+    struct buf *buffer; /* in which its objects are built */
     dl_pos_t damaged;
 };
 
@@ -49,6 +52,7 @@ static int upload(struct task *task)
         if (part->draft.messages.count == 0)
             continue;
         struct archive_object o = change_object(&append->change, part->series, contents->from, contents->to);
+        part->draft.reused = &append->buffer;
         object_draft_set_parts(&part->draft, append->log.parts, append->log.count);
         rc =
             upload_object(append->change.publisher->a->vault, &part->draft, &o, &append->damaged, &task->err);
@@ -61,6 +65,12 @@ static int upload(struct task *task)
     return rc;
 }
 
+static void replace_spare(struct appender *p, struct buf *spare)
+{
+    buf_unref(p->spare);
+    p->spare = spare;
+}
+
 static void end(struct change *change, bool is_published)
 {
     struct append *append = (struct append *)change;
@@ -69,6 +79,7 @@ static void end(struct change *change, bool is_published)
     if (!is_published)
         fail(append->appender);
     append->appender->count--;
+    replace_spare(append->appender, append->buffer);
     log_span_release(&append->log);
     stretch_free(append->stretch);
     free(append);
@@ -107,6 +118,8 @@ static void on_collected(void *arg, struct stretch *stretch, const struct err *e
     publisher_add(p->publisher, &append->change, CMD_ARCHIVE_APPEND, end);
     append->appender = p;
     append->stretch = stretch;
+    append->buffer = p->spare;
+    p->spare = NULL;
     p->count++;
     p->next = stretch->contents.to;
     archive_wake(a);
@@ -118,6 +131,8 @@ void appender_look(struct appender *p)
     struct archive_context *a = p->publisher->a;
     const struct front *f = a->f;
     uint64_t now_ms = loop_now_ms(f->loop), object_bytes = (uint64_t)a->settings->object_bytes;
+    if (now_ms >= p->last_ms + SPARE_KEPT_MS)
+        replace_spare(p, NULL);
     if (a->generation == 0 || p->is_collecting || now_ms < p->rest_until_ms)
         return;
     if (p->count == 0) {

@@ -19,6 +19,7 @@ struct appender {
     uint64_t generation; /* in which they were begun; 0 after a failure */
     bool is_collecting, may_skip;
     uint64_t last_ms, rest_until_ms;
+    struct buf *spare; /* The last object's buffer, or NULL. The appender's owner frees it. */
 };
 
 void appender_look(struct appender *p);

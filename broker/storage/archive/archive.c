@@ -342,6 +342,7 @@ static void start(struct archive *archive, struct front *f, struct maker *maker)
 
 static void close_store(struct archive *archive)
 {
+    buf_unref(archive->appender.spare);
     vault_free(archive->context.vault);
     object_store_close(archive->store);
     free(archive);

@@ -167,7 +167,14 @@ START_TEST(an_object_has_its_messages_and_lists_every_queue)
     struct archive_object o = {.origin = 1, .to = sizeof bytes};
     struct object_name name = layout_data_name(vault_layout(vault), &o);
     struct object_draft d = draft_of(bytes);
+    /* This is too small. The second call then has room in the first one's buffer. */
+    struct buf *reused = buf_new(1);
+    d.reused = &reused;
+    buf_unref(object_write(&d, &keys[0], name.text, &o));
+    const struct buf *first = reused;
     struct buf *object = object_write(&d, &keys[0], name.text, &o), *fetched = buf_new(o.size);
+    ck_assert(object == first && object == reused);
+    buf_unref(reused);
     ck_assert(o.oldest_ms == 5000 && o.newest_ms == 4999 + d.messages.count && o.size == object->len);
     ck_assert_int_eq(object_store_put(store, name.text, buf_str(object), &err), 0);
 
