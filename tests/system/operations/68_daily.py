@@ -256,6 +256,8 @@ def rules_add_up_and_none_is_dropped_unasked(root):
     assert shop.admin("tail T --group G --exit") == "" and "permission" in shop.admin("tail T --group Other --exit", 1)
     for line, cause in (("deny shop -t New,T -a Pub", "revoke it first"), ("allow shop -t Secret -a Pub", "revoke it first"),
                         ("allow shop -r Cluster:* -a Get", "revoke it first"), ("allow shop -a Pub", "--topic"),
+                        ("allow shop -r Cluster:* -a List --sourceIp 11.0.0.0/8", "revoke it first"),
+                        ("deny shop -t T --sourceIp 10.0.0.0/8", "revoke it first"),
                         ("allow shpo -t T -a Pub", "has the user"), ("allow shop -t T -a Read", "Pub, Sub"),
                         ("revoke shop", "--all"), ("revoke shop --all -t T", "--all"), ("revoke shop -t ''", "empty"),
                         ("revoke shop -t Typo", "Topic:Typo"), ("revoke shpo --all", "has the user")):
@@ -263,7 +265,9 @@ def rules_add_up_and_none_is_dropped_unasked(root):
     user.admin("user revoke shop --topic T --dry-run")
     assert rules() == before
     user.admin("user deny shop --topic T --actions Pub,Sub")
-    user.admin("user revoke shop --topic Secret --resources 'Cluster:*'")
+    user.admin("user deny shop --resources 'Cluster:*' --actions Get")
+    assert "Cluster:* Deny Get" in rules()
+    assert "shop now has no rule on Cluster:*" in user.admin("user revoke shop --topic Secret --resources 'Cluster:*'")
     assert rules() == {"Topic:T Deny Pub,Sub", "Group:G Allow Sub"}
     user.admin("user revoke shop --all")
     assert not rules()

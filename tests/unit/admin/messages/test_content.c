@@ -62,6 +62,7 @@ static const char *const texts[][4] = {
     {"café", "caf\xE9 ", "", "undecodable"},
     {"ann", "x", P("buyer", "Mary-Ann"), "match"},
     {"张三", "x", P("n", "1") P("buyer", ZHANG_SAN_GBK), "match"},
+    {"张三", "x", P("buyer", "\\u5f20\\u4e09"), "match"},
     {"buyer", "x", P("buyer", "Ann"), "noMatch"},
     {"104", "x", P("KEYS", "k A-1042"), "match"},
     {"pai", "x", P("TAGS", "paid"), "match"},
@@ -155,6 +156,16 @@ START_TEST(json_as_senders_write_it)
     ck_assert_str_eq(field_in("a=1", STR("a=1")), "noJson");
     ck_assert_str_eq(field_in("a=1", STR("{\"a\":1")), "noJson");
     ck_assert_str_eq(field_in("a=1", STR("{\"a\":1}\0")), "binary");
+}
+END_TEST
+
+START_TEST(only_a_body_in_brackets_that_surely_lacks_the_value_is_not_parsed)
+{
+    ck_assert_str_eq(field_in("a=1", STR("{\"id\":\"x11111111111111111111\",\"a\":1}")), "match");
+    ck_assert_str_eq(field_in("a=1", STR("{\"a\":x1,,}")), "noMatch");
+    ck_assert_str_eq(field_in("a=1", (struct str){"{\"a\":,,}1 ", 8}), "noMatch");
+    ck_assert_str_eq(field_in("a=1", STR("{\"a\":2")), "noJson");
+    ck_assert_str_eq(field_in("a=1", STR("\"a\":2}")), "noJson");
 }
 END_TEST
 
@@ -276,6 +287,9 @@ START_TEST(excerpts)
     expect_excerpt((struct content_query){.text = "x"}, "一二三四x五六", "<三四x五>");
     expect_excerpt((struct content_query){.text = "三"}, "a\\u5f20\\u4e09", "a张三");
     expect_excerpt((struct content_query){.sql = "a = 1"}, ZHANG_SAN_GBK, "张三");
+    /* Neither the bytes behind a body nor a run of bytes that are no characters shorten an excerpt further. */
+    ck_assert_uint_eq(content_excerpt(NULL, (struct str){"ab\x80", 2}, 10).text.len, 2);
+    ck_assert_uint_eq(content_excerpt(NULL, STR("a\x80\x80\x80\x80\x80\x80\x80"), 6).text.len, 3);
 }
 END_TEST
 
@@ -288,6 +302,7 @@ int main(void)
     tcase_add_loop_test(t, a_text_is_found_at_each_position, 1, 12);
     tcase_add_loop_test(t, a_field, 0, COUNT(fields));
     tcase_add_test(t, json_as_senders_write_it);
+    tcase_add_test(t, only_a_body_in_brackets_that_surely_lacks_the_value_is_not_parsed);
     tcase_add_test(t, json_has_a_limit);
     tcase_add_test(t, compressed_bodies);
     tcase_add_test(t, a_body_that_is_passed_over_leaves_its_properties);

@@ -30,6 +30,8 @@ START_TEST(a_former_leader_gives_up_its_gathered_offsets_at_once)
 {
     int err = 0;
     ck_assert_int_eq(gather_commit(rig.m.gather, STR("g"), STR("T"), 0, 0, note_error, &err), 0);
+    rig_role(true, SELF);
+    ck_assert_int_eq(err, 0);
     rig_role(false, OTHER);
     ck_assert_int_eq(err, ERR_NOT_LEADER);
 }
@@ -78,18 +80,35 @@ START_TEST(a_replica_that_has_joined_no_longer_names_the_others_as_missing)
 }
 END_TEST
 
+static bool is_registered(bool serving, dl_peer_t leader)
+{
+    rig.registered = 0;
+    rig_role(serving, leader);
+    return rig.registered > 0;
+}
+
 START_TEST(the_nameservers_hear_of_a_new_role_and_a_new_topic_but_not_of_a_message)
 {
     rig.registered = 0;
     send_number(0, 1, "");
     ck_assert_uint_eq(rig.registered, 0);
-    rig_role(false, OTHER);
-    ck_assert_uint_gt(rig.registered, 0);
-    rig_role(true, SELF);
+    ck_assert(!is_registered(true, SELF));
+    ck_assert(is_registered(false, SELF));
+    ck_assert(is_registered(false, OTHER));
+    ck_assert(!is_registered(false, OTHER));
+    ck_assert(is_registered(true, SELF));
     rig_settle();
     rig.registered = 0;
     succeeds(call(DELETE_TOPIC_IN_BROKER, "topic", "T"));
     ck_assert_uint_gt(rig.registered, 0);
+}
+END_TEST
+
+START_TEST(a_missing_system_topic_is_made_within_a_second)
+{
+    rig.settings.trace_topic = true;
+    pass_ms(SECOND_MS);
+    ck_assert_ptr_nonnull(topic_named(rig.settings.trace_topic_name));
 }
 END_TEST
 
@@ -112,6 +131,7 @@ int main(void)
     tcase_add_test(tc, a_new_subscriber_changes_the_figures_of_its_topic);
     tcase_add_test(tc, a_replica_that_has_joined_no_longer_names_the_others_as_missing);
     tcase_add_test(tc, the_nameservers_hear_of_a_new_role_and_a_new_topic_but_not_of_a_message);
+    tcase_add_test(tc, a_missing_system_topic_is_made_within_a_second);
     tcase_add_test(tc, a_request_is_refused_if_its_module_does_not_run);
     return rig_main(suite);
 }

@@ -626,7 +626,8 @@ START_TEST(asked_through_another_replica)
     ck_assert_uint_eq(elsewhere_find(rig.m.elsewhere, STR("p")), 0);
     rig.other_up = true;
     ck_assert_uint_eq(state_half(rig.f.state, p.at)->checks, 0);
-    hasten_start(rig.m.hasten);
+    rig_role(false, DL_NOBODY);
+    rig_role(true, SELF); /* A new leader looks at once. */
     rig_settle_until(rig.relay_count > 0);
     read_relay(&cmd);
     ck_assert_int_eq(cmd.code, CHECK_TRANSACTION_STATE);

@@ -285,6 +285,17 @@ START_TEST(a_connection_can_return_to_its_earlier_filter)
 }
 END_TEST
 
+START_TEST(a_replica_that_connects_gets_the_copies_that_it_has_missed)
+{
+    modules_on_peer(&rig.m, OTHER, false);
+    join(1, "c", PUSHES, "x");
+    ck_assert(!member_copies_have_more(other_copies, STR("g")));
+    modules_on_peer(&rig.m, OTHER, true);
+    rig_settle();
+    ck_assert(member_copies_have_more(other_copies, STR("g")));
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("member_copies");
@@ -310,5 +321,6 @@ int main(void)
     tcase_add_test(t, filters_count_towards_the_limit_and_a_full_table_renews_its_copies);
     tcase_add_test(t, a_connection_can_return_to_its_earlier_filter);
     suite_add_tcase(s, t);
+    tcase_add_test(t, a_replica_that_connects_gets_the_copies_that_it_has_missed);
     return rig_main(s);
 }

@@ -240,6 +240,19 @@ START_TEST(a_replaced_topic_follows_the_next_deletion_unless_it_has_later_messag
 }
 END_TEST
 
+START_TEST(a_replaced_topic_follows_two_deletions_that_arrive_together)
+{
+    replace_in_cluster(a);
+    pull(b, a);
+    pull(c, a);
+    delete_in_cluster(a);
+    delete_in_cluster(c);
+    pull(a, c);
+    pull(b, a);
+    ck_assert_ptr_null(topic_on(b));
+}
+END_TEST
+
 /* c deletes the old topic, and knows nothing of the new one. */
 START_TEST(a_replaced_topic_outlasts_a_deletion_that_has_not_seen_it)
 {
@@ -330,6 +343,7 @@ int main(void)
     tcase_add_loop_test(tc, a_lost_tail_cancels_no_deletion_and_hides_no_restore, 0, 2);
     tcase_add_test(tc, a_merged_conflict_does_not_outlast_the_next_deletion);
     tcase_add_loop_test(tc, a_replaced_topic_follows_the_next_deletion_unless_it_has_later_messages, 0, 4);
+    tcase_add_test(tc, a_replaced_topic_follows_two_deletions_that_arrive_together);
     tcase_add_loop_test(tc, a_replaced_topic_outlasts_a_deletion_that_has_not_seen_it, 0, 3);
     tcase_add_loop_test(tc, below_its_level_a_merge_writes_what_it_always_did, 0, 2);
     tcase_add_loop_test(tc, an_older_copy_loses_no_revocation_of_either_history, 0, 2);
