@@ -191,6 +191,8 @@ void carrier_obey(void *arg, struct letter *letter)
         carry(c);
     else if (letter->kind == ORDER_CLOSE)
         close_for_good(c, order->taken_frames);
+    else if (c->conn && letter->kind == ORDER_PRIORITIZE)
+        conn_prioritize(c->conn);
     else if (c->conn)
         steer(c, letter->kind, order);
 }

@@ -20,6 +20,7 @@ enum order_kind {
     ORDER_TASK,
     ORDER_CONTEXT,
     ORDER_PAUSE,
+    ORDER_PRIORITIZE,
     ORDER_RAISE,
     ORDER_DRAIN,
     ORDER_CLOSE

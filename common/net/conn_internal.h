@@ -6,6 +6,7 @@
  *     conn_proxy.c  a load balancer's PROXY header
  *     conn.c        id, memory, deadlines, the end
  *     conn_io.c     reading and writing
+ *     conn_priority.c  reading some connections more often
  *     conn_net.c    all connections of a loop
  *     conn_open.c   connecting and the handshake
  *     listener.c    accepting
@@ -43,6 +44,8 @@
 #define CONN_LOG_EVERY_MS           1000u
 #define LISTENER_HANDSHAKE_GRACE_MS 1000u         /* see conn_limits.handshakes_max */
 #define CONN_PEER_TEXT_MAX          ADDR_TEXT_MAX /* names are cut while they are not resolved */
+#define CONN_PRIORITY_MAX           64u           /* See conn_prioritize. */
+#define CONN_READ_TURN_BYTES        (128u * 1024)
 
 enum conn_state { CONN_RESOLVING, CONN_CONNECTING, CONN_HANDSHAKING, CONN_OPEN, CONN_MOVING, CONN_CLOSED };
 
@@ -51,6 +54,7 @@ struct stand_in_ops {
     void (*flush)(struct conn *conn); /* take conn->out */
     void *(*submit)(struct conn *conn, conn_task_fn task, size_t len);
     void (*steer)(struct conn *conn); /* `paused` or `draining` has changed */
+    void (*prioritize)(struct conn *conn);
     void (*end)(struct conn *conn);
     void (*release)(struct conn *conn); /* after on_close */
 };
@@ -102,10 +106,11 @@ struct conn {
     bool dirty;           /* on net->dirty */
     bool awaits_writable; /* ev_write is added */
     bool unreported;      /* accepted, and its user has not heard of it: no on_close either */
+    bool has_priority;    /* It is in net->priority. */
     bool is_tls, tls_failed;
     bool awaits_proxy_header, has_header_part;
     struct conn_limits limits;
-    uint64_t accepted_ms, born_ms, last_read_ms, last_write_ms, drain_ms;
+    uint64_t accepted_ms, born_ms, last_read_ms, last_write_ms, drain_ms, priority_until_ms;
     struct framer in;
     struct outq out;
     struct tls_stream *stream; /* NULL: plain, or ended */
@@ -126,6 +131,14 @@ struct conn {
 
 TAILQ_HEAD(conn_list, conn);
 
+struct net_priority {
+    uint64_t ids[CONN_PRIORITY_MAX];
+    uint32_t count;
+    uint32_t turn_reads, last_turn_reads; /* They count the reads of other clients' connections. */
+    size_t other_bytes;      /* They were read from the other connections since these were last served. */
+    uint64_t rests_until_us; /* After serving these, the others get as much time. */
+};
+
 /* The connections of one loop. An id is a process-wide serial number above the slot of the connection, so
  * look-ups need no hash. */
 struct net {
@@ -137,6 +150,7 @@ struct net {
     struct conn_list closed;     /* wait for on_close */
     struct resolver *resolver;   /* made for the first name */
     struct net_threads *threads; /* the first of a list; they work for this loop */
+    struct net_priority priority;
     uint8_t scratch[FRAMER_SCRATCH_BYTES];
     uint8_t sealed_scratch[TLS_STREAM_IN_BYTES]; /* encrypted, as read from a socket */
 };
@@ -193,11 +207,17 @@ void conn_fail(struct conn *conn, int error); /* conn_end for an errno */
 
 /* ---- conn_io.c, for conn_open.c and conn_net.c ---- */
 
-void conn_read_in(struct conn *conn);   /* its socket is readable */
+/* Its socket is readable. Reads about max_bytes at most, and returns how many came. */
+size_t conn_read_in(struct conn *conn, size_t max_bytes);
 void conn_write_out(struct conn *conn); /* as much as the socket takes now */
 void conn_queued(struct conn *conn);    /* `out` has grown: check the limits, and write at the turn's end */
 void conn_await_writable(struct conn *conn, bool wanted);
 void net_write_dirty(void *net); /* last in each turn */
+
+/* ---- conn_priority.c, for conn_open.c ---- */
+
+/* Reads `conn`, whose socket is readable. It may also read from and write to other connections. */
+void conn_priority_read(struct conn *conn);
 
 /* ---- for the network threads ---- */
 

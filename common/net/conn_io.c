@@ -8,6 +8,7 @@
  * directions.
  */
 #include <errno.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -18,7 +19,6 @@
 #include "common/runtime/loop_internal.h"
 #include "common/tls/tls.h"
 
-#define CONN_READ_TURN_BYTES  (128u * 1024)
 #define CONN_WRITE_TURN_BYTES (8u * 1024 * 1024)
 #define CONN_SEAL_TURN_BYTES  (1024u * 1024) /* less with TLS: each byte must be encrypted */
 #define CONN_WRITE_VECTORS    256
@@ -74,22 +74,23 @@ static void discard_some(struct conn *conn)
         conn_end(conn, 0);
 }
 
-/* Read once. Returns how many bytes came; 0: nothing more to do for now. */
-static size_t read_some(struct conn *conn)
+/* Read up to max_bytes once, and add what came to *sum. False: nothing more to do for now. */
+static bool read_some(struct conn *conn, size_t max_bytes, size_t *sum)
 {
     size_t room;
     uint8_t *p = framer_room(&conn->in, conn->net->scratch, &room);
+    room = MIN(room, max_bytes);
     ssize_t n = conn->stream ? conn_tls_read(conn, p, room) : read(conn->fd, p, room);
     if (n == 0) {
         conn_end(conn, ERR_CLOSED);
-        return 0;
+        return false;
     }
     if (n < 0) {
         if (errno != EAGAIN && errno != EINTR)
             conn_fail(conn, errno);
         else if (conn->stream && !conn_weigh(conn)) /* a part of a record */
             conn_holds_too_much(conn);
-        return 0;
+        return false;
     }
     conn->last_read_ms = loop_now_ms(conn->net->loop);
     int rc = 0;
@@ -98,25 +99,28 @@ static size_t read_some(struct conn *conn)
     else
         rc = framer_fed(&conn->in, conn->net->scratch, (size_t)n, take_frame, conn);
     frames_cut(conn, rc);
-    return (size_t)n < room ? 0 : (size_t)n;
+    *sum += (size_t)n;
+    return (size_t)n == room;
 }
 
-void conn_read_in(struct conn *conn)
+size_t conn_read_in(struct conn *conn, size_t max_bytes)
 {
     if (conn->draining) {
         discard_some(conn);
-        return;
+        return 0;
     }
     if (conn->in.stopped)
         frames_cut(conn, framer_resume(&conn->in, take_frame, conn));
+    size_t sum = 0;
     /* What TLS has read from the socket already is finished in any case: no event would remind us of it. */
-    for (size_t sum = 0, n = 1; (n > 0 && sum < CONN_READ_TURN_BYTES) || conn_tls_has_input(conn); sum += n) {
+    for (bool more = true; (more && sum < max_bytes) || conn_tls_has_input(conn);) {
         if (conn->state != CONN_OPEN || conn->in.stopped || conn->paused || conn->draining)
-            return;
-        n = read_some(conn);
+            break;
+        more = read_some(conn, max_bytes, &sum);
         if (conn->sealed.bytes > 0) /* TLS may have answered by itself */
             conn_queued(conn);
     }
+    return sum;
 }
 
 void conn_raise_frame_max(struct conn *conn, uint32_t frame_max_bytes)
@@ -230,6 +234,8 @@ void conn_flush(struct conn *conn)
 void net_write_dirty(void *state)
 {
     struct net *net = state;
+    net->priority.last_turn_reads = net->priority.turn_reads;
+    net->priority.turn_reads = 0;
     while (!TAILQ_EMPTY(&net->dirty))
         conn_flush(TAILQ_FIRST(&net->dirty));
     for (struct net_threads *t = net->threads; t; t = net_threads_base(t)->next)

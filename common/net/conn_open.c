@@ -32,7 +32,7 @@ static void on_readable(evutil_socket_t fd, short what, void *arg)
         if (conn->state != CONN_OPEN || conn->draining || !conn_tls_has_input(conn))
             return;
     }
-    conn_read_in(conn);
+    conn_priority_read(conn);
 }
 
 static void assign_events(struct conn *conn)

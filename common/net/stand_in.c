@@ -107,6 +107,11 @@ static void steer(struct conn *conn)
     loop_again(conn_loop(conn));
 }
 
+static void prioritize(struct conn *conn)
+{
+    order_for(stand_in_of(conn), ORDER_PRIORITIZE);
+}
+
 static void end(struct conn *conn)
 {
     struct stand_in *s = stand_in_of(conn);
@@ -212,7 +217,7 @@ void stand_in_hear(struct loop *loop, struct letter *letter)
 
 void stand_in_open(struct listener *l, struct conn *socket, struct carrier *carrier)
 {
-    static const struct stand_in_ops ops = {flush, submit, steer, end, release};
+    static const struct stand_in_ops ops = {flush, submit, steer, prioritize, end, release};
     struct conn *conn = conn_new_like(socket, l);
     struct stand_in *s = mem_new(1, sizeof *s);
     *s = (struct stand_in){.base.ops = &ops, .carrier = carrier, .carried = mem_new(1, sizeof *s->carried)};

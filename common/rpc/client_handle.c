@@ -35,6 +35,13 @@ void client_handle_pause(const struct client_handle *h, bool paused)
         h->ops->pause(client, paused);
 }
 
+void client_handle_prioritize(const struct client_handle *h)
+{
+    void *client = find_client(h);
+    if (client && h->ops->prioritize)
+        h->ops->prioritize(client);
+}
+
 void client_handle_close(const struct client_handle *h)
 {
     void *client = find_client(h);
@@ -80,9 +87,14 @@ static const char *tls_names_of_conn(void *conn)
     return conn_is_tls(conn) ? conn_peer_names(conn) : NULL;
 }
 
+static void prioritize_conn(void *conn)
+{
+    conn_prioritize(conn);
+}
+
 struct client_handle client_handle_of_conn(struct loop *loop, uint64_t id)
 {
-    static const struct client_ops ops = {find_conn,  notify_conn, backlog_of_conn,
-                                          pause_conn, close_conn,  tls_names_of_conn};
+    static const struct client_ops ops = {find_conn,  notify_conn,       backlog_of_conn, pause_conn,
+                                          close_conn, tls_names_of_conn, prioritize_conn};
     return (struct client_handle){&ops, loop, id};
 }

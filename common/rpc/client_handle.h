@@ -20,6 +20,7 @@ struct client_ops {
     void (*pause)(void *client, bool paused);
     void (*close)(void *client);
     const char *(*tls_names)(void *client);
+    void (*prioritize)(void *client); /* It may be NULL. */
 };
 
 struct client_handle {
@@ -38,6 +39,8 @@ void client_handle_notify(const struct client_handle *h, struct buf *frame);
 size_t client_handle_backlog(const struct client_handle *h);
 /* Stops or resumes the reading of the client's requests. */
 void client_handle_pause(const struct client_handle *h, bool paused);
+/* Lets the client's next requests pass those of others, if its listener can: see conn_prioritize. */
+void client_handle_prioritize(const struct client_handle *h);
 /* Disconnects the client after its backlog is written. The listener reports the close later, never inside this call. */
 void client_handle_close(const struct client_handle *h);
 /* Returns the names in the client's verified certificate, "" if it has none, or NULL if it does not use TLS. */

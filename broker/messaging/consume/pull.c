@@ -172,6 +172,8 @@ static void answer(struct pull *p, enum pull_status status, const char *reason, 
     }
     if (p->may_lack_offset && !p->request->on_follower && status != PULL_OFFSET_MOVED)
         pulls_expect(p->pulling->pulls, queue_of(p), next);
+    if (body && next < b.max) /* The consumer is behind, and has only one pull in flight for a queue. */
+        client_handle_prioritize(&p->request->handle);
     /* A pull that a follower has handed to us would be handed on again. */
     bool may_move = p->position > 0 && next < b.max && !p->request->relayed_here;
     uint32_t broker = may_move

@@ -66,6 +66,43 @@ static const struct result_row results[] = {
     {"1", "-1", "*", RC_PULL_OFFSET_MOVED, 0, 0, 0, 0},
 };
 
+static uint32_t priorities;
+
+static void *find_any(void *listener, uint64_t id)
+{
+    (void)id;
+    return listener;
+}
+
+static size_t no_backlog(void *client)
+{
+    (void)client;
+    return 0;
+}
+
+static void count_priority(void *client)
+{
+    (void)client;
+    priorities++;
+}
+
+START_TEST(only_a_consumer_that_is_behind_gets_priority)
+{
+    static const struct client_ops ops = {
+        .find = find_any, .backlog = no_backlog, .prioritize = count_priority};
+    for (int i = 3; i < 33; i++)
+        send_tagged("T", "a");
+    rig.client_ops = &ops;
+    priorities = 0;
+    pull(1, "0", "1", AT_ONCE, "*");
+    rig_expect(1, RC_SUCCESS);
+    ck_assert_uint_eq(priorities, 0);
+    pull(2, "0", "0", AT_ONCE, "*");
+    rig_expect(2, RC_SUCCESS);
+    ck_assert_uint_eq(priorities, 1);
+}
+END_TEST
+
 START_TEST(result_table)
 {
     const struct result_row *r = &results[_i];
@@ -707,6 +744,7 @@ int main(void)
     tcase_add_test(t, a_filter_skips_without_answering);
     tcase_add_test(t, equal_hashes_are_told_apart);
     tcase_add_test(t, a_changed_subscription_ends_a_held_pull);
+    tcase_add_test(t, only_a_consumer_that_is_behind_gets_priority);
     tcase_add_test(t, time_is_up);
     tcase_add_test(t, what_cannot_be_held_is_refused);
     tcase_add_test(t, held_pulls_move_with_the_leader);
