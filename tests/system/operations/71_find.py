@@ -142,6 +142,7 @@ def a_search_in_parts_has_each_message_once(root):
     assert sorted(m["body"] for m in found) == sorted(lines[::50]) and (searched, binary) == (3000, 60), (searched, binary)
     times = [m["storeTimestamp"] for m in found]
     assert times == sorted(times, reverse=True)
+    assert "found 2940 in 3000 messages; bodies passed over: 60 binary" in find("n")[1]  # This takes several pages.
     check_interruption(2940)
 
     cluster.groups["b"].replicas[0].stop()
