@@ -152,7 +152,7 @@ def section() -> None:
         report.miss("valgrind is not installed")
         return
     for name, title, load, stored, threads, budget in (
-        ("send", "send of 128 B", send, WARM_UP, -1, 6000),
+        ("send", "send of 128 B", send, WARM_UP, -1, 5980),
         ("batch", "the same in a batch of 64", send_batches, WARM_UP, -1, 1600),
         ("json", "the same with Java's JSON header", send_as_java, WARM_UP, -1, 7400),
         ("grpc", "gRPC send of 1 KiB", grpc_send, WARM_UP, -1, 28700),
