@@ -110,7 +110,8 @@ static bool is_for_worker(const struct dl_range *ranges, uint32_t count, dl_pos_
     return false;
 }
 
-/* It stops at the first miss. A read that does not wait still starts the disk, which costs ten times as much as a hit. */
+/* It stops at the first miss. A read that does not wait still starts the disk, which costs ten times as much as a
+ * hit. */
 uint32_t dl_store_read_ranges(struct dl_store *s, struct dl_range *ranges, uint32_t count, bool *from_file)
 {
     uint8_t near[NEAR_BYTES];

@@ -17,7 +17,7 @@
 
 #define CHUNK_BYTES (UINT64_C(1) << 20) /* A write may wait behind a read of this size. */
 #define BLOCK_BYTES (CHUNK_BYTES / 64)  /* There is one bit for each in log_chunk.read_blocks. */
-/* A chunk is in demand when so many of its blocks were read from. To fetch them one by one costs more than the chunk. */
+/* A chunk is in demand when so many of its blocks were read. To fetch them one by one costs more than the chunk. */
 #define DEMAND_BLOCKS 22
 #define CHUNKS_AHEAD  2u
 #define CHUNKS_NEAR   96u /* A reader is expected within so many chunks behind those in demand. */

@@ -56,8 +56,8 @@ struct pull_result {
     const char *reason; /* a name for the exact case, such as OFFSET_TOO_SMALL */
     uint64_t next_offset, min_offset, max_offset;
     uint32_t suggested_broker; /* which replica to ask next (suggest.h) */
-    struct buf *
-        messages; /* A reference is handed over, for reading only. It is NULL unless the status is PULL_FOUND. */
+    /* A reference is handed over, for reading only. It is NULL unless the status is PULL_FOUND. */
+    struct buf *messages;
     int64_t history_id; /* see rewind.h; 0: the reader is not checked */
     struct browse_history browsed;
 };

@@ -24,8 +24,8 @@ struct amount {
 struct meter {
     struct amount steps[METER_SPANS][METER_STEPS + 1]; /* rings */
     uint64_t born_ms, added_ms;
-    struct amount
-        newest; /* It belongs to the steps of added_ms, and is kept here so that adding touches no ring. */
+    /* This belongs to the steps of added_ms, and is kept here so that adding touches no ring. */
+    struct amount newest;
 };
 
 struct reading {
