@@ -64,7 +64,8 @@ static void do_nothing(struct conn *conn)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct grpc_ops ops = {on_call, on_message, on_half_close, on_close, NULL, is_stream};
-    static const struct stand_in_ops no_socket = {drop_output, NULL, do_nothing, do_nothing, do_nothing};
+    static const struct stand_in_ops no_socket = {drop_output, NULL,       do_nothing,
+                                                  do_nothing,  do_nothing, do_nothing};
     static const char preface[] = NGHTTP2_CLIENT_MAGIC "\0\0\0\4\0\0\0\0\0";
     if (size == 0)
         return 0;
