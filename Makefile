@@ -480,7 +480,7 @@ bench: all packages $(BENCHES) $(B)/bin/small_map.so ## measure, with the raw di
 	bench/run.sh
 
 .PHONY: bench-peers
-bench-peers: packages $(addprefix $(B)/bin/,mqbroker mqnamesrv mqadmin mqperf grpcload) $(PEER_PROGRAMS) ## compare with RocketMQ, Kafka and NATS: SYSTEMS= LOADS= REPETITIONS=5 RUN_SECONDS=12
+bench-peers: packages $(addprefix $(B)/bin/,mqbroker mqnamesrv mqadmin mqperf) $(PEER_PROGRAMS) ## compare with RocketMQ, Kafka and NATS: SYSTEMS= LOADS= REPETITIONS=5 RUN_SECONDS=12
 	python3 -B bench/peers/compare.py
 
 demo: $(parts_demo) ## cluster up, leader killed under load, verdict; with KEEP=1 cluster and console stay up

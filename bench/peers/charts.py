@@ -38,9 +38,10 @@ def bar(x: float, y: int, figure: Figure | None, scale: float, colour: str) -> s
             + text(x + figure.high * scale + 5, y, shown(figure.median)))
 
 
-def bar_chart(results: Results, title: str, note: str, panels: list[Panel], secured: bool = False) -> str:
+def bar_chart(results: Results, title: str, note: str, panels: list[Panel], secured: bool | None = False) -> str:
+    """With `secured` None, it shows the systems with and without TLS together."""
     names = [name for name, system in SYSTEMS.items()
-             if name != "ledgermq-groups" and not system.journal and system.secured == secured]
+             if name != "ledgermq-groups" and not system.journal and secured in (None, system.secured)]
     columns = {heading: found for heading, load, metric in panels
                if (found := {name: figure for name in names if (figure := results.get(name, load, metric))})}
     if not columns:
@@ -115,13 +116,15 @@ def pictures(results: Results) -> dict[str, str]:
     def panels(metric: str) -> list[Panel]:
         return [(LOADS[load].title, load, metric) for load in CHARTED]
 
-    title = "Messages of 1 KiB a second"
-    note = f"Higher is better. Servers and client share {results.headers[0]['machine']} and one disk."
-    secured_rates = bar_chart(results, f"{title}, with TLS and authentication", note, panels("rate"), secured=True)
-    open_rates = bar_chart(results, f"{title}, without TLS or authentication", note, panels("rate"))
+    title = "Messages of 1 KiB a second from C clients"
+    machine = f"Servers and clients share {results.headers[0]['machine']} and one disk."
+    note = f"Higher is better. {machine}"
     return {
-        "rate": secured_rates or open_rates,
-        "rate-open": open_rates if secured_rates else "",
+        "rate": bar_chart(results, "A Java producer and consumer, with messages of 1 KiB", machine,
+                          [("Messages a second, without a backlog", "push", "rate"),
+                           ("p99 latency at half of that rate, ms", "push", "p99_ms")], secured=None),
+        "rate-secured": bar_chart(results, f"{title}, with TLS and authentication", note, panels("rate"), secured=True),
+        "rate-open": bar_chart(results, f"{title}, without TLS or authentication", note, panels("rate")),
         "latency": latency_chart(results),
         "cpu": bar_chart(results, "Processor time of all brokers, µs a message", "Lower is better.", panels("server_us")),
         "memory": bar_chart(results, "Memory of all brokers with 512 sends outstanding, MiB",

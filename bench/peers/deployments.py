@@ -84,6 +84,7 @@ class Deployment(ABC):
     tls_flags: Sequence[str | Path] = ()
     credential_flags: Sequence[str | Path] = ()
     admin_flags: Sequence[str | Path] = ()
+    java_credentials: Mapping[str, object] = {}
 
     def __init__(self, name: str) -> None:
         self.name, self.dir = name, (JOURNAL if SYSTEMS[name].journal else DATA) / name
@@ -112,12 +113,20 @@ class Deployment(ABC):
     def grpc_port(self) -> int:
         raise NotImplementedError
 
-    def grpc_generator(self, load: Load, seconds: int) -> list[object]:
-        topic = f"{TOPIC}-grpc"
-        if self.admin("topicRoute", "-t", topic).returncode != 0:
-            self.admin("updateTopic", "-c", self.cluster_name, "-t", topic, "-a", "+message.type=NORMAL").check_returncode()
-            self.wait_until(lambda: self.admin("topicRoute", "-t", topic).returncode == 0, "the topic's route")
-        return [BIN / "grpcload", "send-timed", self.grpc_port(), topic, load.connections, load.window, seconds, 10**12]
+    def java_topic(self, system: System, load: Load, topic: str) -> Row:
+        """Creates a topic and a consumer group of its name, and returns the Java driver's settings for them."""
+        queues, cluster = str(system.partitions), ("-c", self.cluster_name)
+        self.admin("updateTopic", *cluster, "-t", topic, "-r", queues, "-w", queues,
+                   "-a", "+message.type=NORMAL").check_returncode()
+        attributes = ("-A", f"+pop.concurrency={load.window}") if load.window > 1 else ()
+        self.admin("updateSubGroup", *cluster, "-g", topic, *attributes).check_returncode()
+        self.wait_until(lambda: self.admin("topicRoute", "-t", topic).returncode == 0, "the topic's route")
+        if load.java_consumer == "grpc":
+            return {"endpoint": f"{HOST}:{self.grpc_port()}"}
+        if load.java_consumer == "pop":
+            self.admin("setConsumeMode", *cluster, "-g", topic, "-t", topic, "-m", "POP").check_returncode()
+            return {"namesrv": self.namesrv, "pop": True}
+        return {"namesrv": self.namesrv}
 
     def admin(self, verb: str, *arguments: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([BIN / "mqadmin", verb, "-n", self.namesrv, *arguments, *self.admin_flags],
@@ -289,6 +298,13 @@ class RocketMQ(Deployment):
                     "remotingListenPort": self.grpc_port() + 1}
         self.wait_for_boot(self.launch("proxy", "1g", "proxy", settings))
 
+    def end_turn(self) -> None:
+        """Frees the disk space of old log files, which no later run reads. The last three may be in use or preallocated."""
+        super().end_turn()
+        for log in self.dir.glob("n?/store/commitlog"):
+            for path in sorted(log.iterdir())[:-3]:
+                subprocess.run(["fallocate", "--punch-hole", "--length", str(path.stat().st_size), path], check=True)
+
     def is_settled(self) -> bool:
         """Only n0 has compiled the leader's code."""
         return f"0={HOST}:{self.broker_port(0)}" in self.admin("topicRoute", "-t", "TBW102", "-l").stdout
@@ -316,7 +332,7 @@ class Kafka(Deployment):
             "broker.session.timeout.ms": DAY_S * 1000, "controller.quorum.fetch.timeout.ms": DAY_S * 1000,
             # These make a topic quick to create and to delete.
             "auto.create.topics.enable": "false", "log.segment.delete.delay.ms": 100, "log.initial.task.delay.ms": 1000,
-            "replica.fetch.backoff.ms": 50, "offsets.topic.num.partitions": 3}
+            "replica.fetch.backoff.ms": 50, "offsets.topic.num.partitions": 3, "group.initial.rebalance.delay.ms": 0}
 
     def start(self) -> None:
         files = [write_properties(self.dir / f"n{n}.properties", self.settings(n)) for n in range(3)]
@@ -340,6 +356,9 @@ class Kafka(Deployment):
 
     def consumer(self, system: System, topic: str, group: str) -> list[object]:
         return self.client("kafkaload", "-a", self.addresses, "-t", topic, "-q", system.partitions, "-g", group)
+
+    def java_topic(self, system: System, load: Load, topic: str) -> Row:
+        return {"brokers": self.addresses, "queues": system.partitions, **({"fsync": True} if system.synced_copies else {})}
 
     def has_joined(self, group: str, output: str) -> bool:
         return "ready" in output

@@ -4,10 +4,11 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable
+from functools import partial
 
-from plan import BIN, CACHE, FAILOVER, HERE, SYSTEMS, TOP, Plan
+from plan import BIN, CACHE, FAILOVER, HERE, LOADS, SYSTEMS, TOP, Load, Plan
 
-sys.path += [str(TOP / "tests/chaos"), str(TOP / "tests/rocketmq"), str(TOP / "bench")]
+sys.path += [str(TOP / "tests/chaos"), str(TOP / "tests/rocketmq"), str(TOP / "tests/system/lib"), str(TOP / "bench")]
 import foreign_load
 import jvm
 import launcher
@@ -19,7 +20,8 @@ KAFKA_VERSION, NATS_VERSION = "4.4.0", "2.15.3"
 NATS_SERVER = CACHE / f"nats-{NATS_VERSION}/nats-server"
 KAFKA_CLASSES, ROCKETMQ_JARS = f"{CACHE}/kafka/lib/*", CACHE / "rocketmq"
 JAVA_CLIENT = "java5"
-CLIENT_CLASSES = f"{CACHE / JAVA_CLIENT}:{CACHE / JAVA_CLIENT}/lib/*"
+# These are the client libraries of the Java driver, with the folders that have their jars.
+LIBRARIES = {"remoting": CACHE / JAVA_CLIENT, "grpc": CACHE / "sdk", "kafka": CACHE / "kafka"}
 
 
 def fetch_rocketmq() -> None:
@@ -36,23 +38,38 @@ def fetch_nats() -> None:
                        env=dict(os.environ, GOBIN=str(NATS_SERVER.parent)), check=True)
 
 
-def fetch_client() -> None:
-    sources = [HERE / "Producer.java", TOP / "tests/chaos/java/Load.java", TOP / "tests/chaos/java/pom.xml"]
-    stamp = CACHE / JAVA_CLIENT / "compiled-from"
-    wanted = foreign_load.JAVA_VERSIONS[JAVA_CLIENT] + "".join(source.read_text() for source in sources)
-    if stamp.exists() and stamp.read_text() == wanted:
-        return
-    foreign_load.build(JAVA_CLIENT)
-    subprocess.run(["javac", "-proc:none", "-cp", CLIENT_CLASSES, "-d", CACHE / JAVA_CLIENT, sources[0]], check=True)
-    stamp.write_text(wanted)
+def library_of(system: str, load: Load) -> str:
+    return "kafka" if SYSTEMS[system].product == "kafka" else "grpc" if load.java_consumer == "grpc" else "remoting"
+
+
+def driver_class(library: str) -> str:
+    return f"{library.title()}Client"
+
+
+def driver_class_path(library: str) -> str:
+    return f"{CACHE}/driver-{library}:{LIBRARIES[library]}/lib/*"
+
+
+def build_driver(library: str) -> None:
+    if library == "grpc":
+        jvm.copy_jars(TOP / "tests/clients/sdks/java/pom.xml", LIBRARIES[library], "package")
+    elif library == "kafka":
+        fetch_kafka()
+    else:
+        foreign_load.build(JAVA_CLIENT)
+    sources = [HERE / f"java/{name}.java" for name in ("Driver", "Step", "Client", driver_class(library))]
+    subprocess.run([*jvm.JAVAC, "-cp", driver_class_path(library), "-d", CACHE / f"driver-{library}", *sources], check=True)
 
 
 STEPS: dict[str, Callable[[], None]] = {
-    "rocketmq": fetch_rocketmq, "kafka": fetch_kafka, "nats": fetch_nats, JAVA_CLIENT: fetch_client}
+    "rocketmq": fetch_rocketmq, "kafka": fetch_kafka, "nats": fetch_nats, JAVA_CLIENT: partial(foreign_load.build, JAVA_CLIENT),
+    **{f"driver-{library}": partial(build_driver, library) for library in LIBRARIES}}
 
 
 def needs(system: str, load: str) -> list[str]:
-    return [SYSTEMS[system].product, *([JAVA_CLIENT] if load in ("java", FAILOVER) else [])]
+    if load == FAILOVER:
+        return [SYSTEMS[system].product, JAVA_CLIENT]
+    return [SYSTEMS[system].product, *([f"driver-{library_of(system, LOADS[load])}"] if LOADS[load].java_consumer else [])]
 
 
 def fetch(plan: Plan) -> dict[str, str]:

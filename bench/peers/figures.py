@@ -7,7 +7,7 @@ from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 
-from plan import FAILOVER, LOADS, MIB, PACED, SYNCED_PEERS, SYSTEMS, Row
+from plan import FAILOVER, LOADS, MIB, SYNCED_PEERS, SYSTEMS, Row
 
 ALLOWED_DIRTY_BYTES = 384 * MIB  # A disk that keeps up with the writeback stays below this backlog.
 COLD_PERCENT = 20  # A JVM whose compilers take more of its processor time is not warm.
@@ -30,6 +30,8 @@ def metrics_of(row: Row) -> dict[str, float]:
               "anonymous_mib": row["anonymous_bytes"] / MIB, "compiler_percent": 100 * row["compiler_share"]}
     if "unarchived_bytes" in row:
         found["unarchived_mib"] = row["unarchived_bytes"] / MIB
+    if "delivery_cpu_s" in row:
+        found["delivery_us"] = row["delivery_cpu_s"] * 1e6
     window = row["window"]
     if not (messages := window["messages"]):
         return found
@@ -89,8 +91,6 @@ class Results:
 
     def offered(self, load: str) -> int:
         """Returns 0 unless the load's own rate is a fixed one."""
-        if load == PACED:
-            return max((row.get("offered", 0) for row in self.rows if row["load"] == load), default=0)
         return 0 if LOADS[load].backlog else LOADS[load].rate
 
     def is_cold(self, system: str, load: str) -> bool:
@@ -140,20 +140,19 @@ class Target:
 
 
 HEADLINE_TARGETS = [
-    *(Target(load, 0.7, "ledgermq", system="ledgermq-archive") for load in ("closed", "pipelined")),
-    *(Target("e2e", 1.2, kafka, system="ledgermq-tls") for kafka in ("kafka-tls", "kafka-1-tls")),
-    *(Target(load, 1.0, "kafka-1") for load in ("small", "e2e")),
-    Target("backlog", 1.0, "kafka"),
-    Target("closed", 1.5, "bare", "p99_ms"),
+    Target("push", 1.5, "rocketmq-slave"),
+    Target("push", 1.0, "kafka", system="ledgermq-async"),
+    Target("pop", 3, "ledgermq", "delivery_us", against_load="push"),
 ]
 TARGETS = [
     *HEADLINE_TARGETS,
-    *(Target(load, 0.95, "bare") for load in ("one", "closed", "pipelined", "small")),
+    *(Target("e2e", 1.2, kafka, system="ledgermq-tls") for kafka in ("kafka-tls", "kafka-1-tls")),
+    *(Target(load, 1.0, "kafka-1") for load in ("small", "e2e")),
+    Target("backlog", 1.0, "kafka"),
+    *(Target(load, 0.95, "bare") for load in ("closed", "pipelined", "small")),
     *(Target(load, limit, kafka) for kafka in ("kafka", "kafka-1")
       for load, limit in (("pipelined", 1.2), ("batch", 1.0), ("deep", 1.0))),
     *(Target("e2e", 1.5, peer) for peer in SYNCED_PEERS),
-    *(Target(PACED, 0.5, peer, "p99_ms") for peer in SYNCED_PEERS),
-    Target("java", 6, "dledger"), Target("java", 1.0, "rocketmq-single"),
     *(Target(load, limit, metric="amplification") for load, limit in (("closed", 1.7), ("pipelined", 1.25), ("small", 2.5))),
     Target("topics", 0.9, "ledgermq", against_load="pipelined"),
     Target("closed", 0.8, "ledgermq", system="ledgermq-groups"),

@@ -117,7 +117,7 @@ class Generator:
             raise RuntimeError(f"no send succeeded: {remark}")
         return {"acknowledged_rate": result["messagesPerSecond"], "p50_ms": result["latencyMs"]["p50"],
                 "p99_ms": result["latencyMs"]["p99"], "failed": int(result["failed"]), "retried": int(result.get("retried", 0)),
-                "sent": result.get("messages", 0), "remark": remark, "each_second": counts,
+                "sent": result.get("messages", 0), "on_time": result.get("onTime"), "remark": remark, "each_second": counts,
                 "dirty_end_bytes": samples[-1]["dirty_bytes"], **memory(servers),
                 "window": {"messages": sum(counts[1:])} | {key: samples[-1][key] - first for key, first in samples[0].items()}}
 

@@ -28,8 +28,8 @@ class Load:
     batch: int = 1
     rate: int = 0
     topics: int = 1
-    java: bool = False
-    grpc: bool = False
+    java_consumer: str = ""  # It is "push", "pop" or "grpc" for java_loads.py. Then `batch` and `window` are the consumer's.
+    first_backlog: int = 0  # That consumer begins with so many messages.
     groups: int = 0  # So many consumer groups read what is sent.
     backlog: int = 0  # A consumer reads so many old messages from the disk, beside the sends.
 
@@ -39,26 +39,32 @@ class Load:
 
     def seconds(self, run_seconds: int) -> int:
         """Loads that measure latency and not capacity take half the time."""
+        if self.java_consumer:
+            return run_seconds
         return max(MIN_SECONDS, run_seconds // 2) if (self.rate and not self.backlog) or self.outstanding == 1 else run_seconds
 
 
 OFFERED = {f"offered-{k}k": Load(f"{k},000 a second offered", 1, 4096, rate=1000 * k) for k in (2, 5, 20, 50)}
-PACED = "e2e-half"  # Its rate depends on the results of "e2e", so it runs after all others.
+JAVA_LOADS = {
+    "push": Load("Java consumer", 1, java_consumer="push", first_backlog=100_000),
+    "push-batches": Load("Java consumer with batches of 256", 1, batch=256, java_consumer="push", first_backlog=100_000),
+    "pop": Load("Java POP consumer", 1, java_consumer="pop", first_backlog=30_000),
+    "pop-8": Load("Java POP consumer with 8 pops open", 1, window=8, java_consumer="pop", first_backlog=30_000),
+    "grpc": Load("Java gRPC SDK", 1, java_consumer="grpc", first_backlog=10_000),
+}
 # A turn keeps this order. The many topics come last because they stay in the broker's memory.
 # End to end precedes batches, after which RocketMQ's consume queues lag behind its log for seconds.
 LOADS = {
+    **JAVA_LOADS,
     "one": Load("1 producer", 1),
     **OFFERED,
     "closed": Load("64 producers", 64),
-    "java": Load("Java producer, 64 threads", 64, java=True),
-    "grpc": Load("gRPC, 512 outstanding", 8, 64, grpc=True),
     "pipelined": Load("512 outstanding", 8, 64),
     "small": Load("128 B, 512 outstanding", 8, 64, size=128),
     "e2e": Load("end to end", 8, 64, groups=1),
     "e2e-5": Load("end to end, 5 groups", 8, 64, groups=5),
     "batch": Load("batches", 8, 8, batch=128),
     "deep": Load("32,768 outstanding", 8, 4096),
-    PACED: Load("end to end, at half the best synced peer's rate", 1, 4096, groups=1),
     "backlog": Load("cold backlog", 1, 4096, rate=5000, backlog=1_000_000),
     "topics": Load("10,000 topics, 512 outstanding", 8, 64, topics=10000),
 }
@@ -82,20 +88,20 @@ class System:
     def supports(self, load: str) -> bool:
         if load == FAILOVER:
             return bool(self.failover_case)
-        if self.secured and load in ("java", "grpc"):
-            return False
         if load == "grpc":
-            return bool(self.default_loads) and (self.proxy or self.product == "ledgermq")
+            return bool(self.default_loads) and not self.secured and (self.proxy or self.product == "ledgermq")
         if self.product == "bare" and (LOADS[load].groups or LOADS[load].backlog):
             return False
-        products = {"java": ("ledgermq", "rocketmq"), "topics": ("ledgermq",)}
+        products = {"push": ("ledgermq", "rocketmq", "kafka"), "push-batches": ("ledgermq", "rocketmq"),
+                    "pop": ("ledgermq", "rocketmq"), "pop-8": ("ledgermq",), "topics": ("ledgermq",)}
         return bool(self.default_loads) and self.product in products.get(load, (self.product,))
 
 
 BASIC = ("one", "closed", "pipelined")
 DEPTHS = (*BASIC, "small", "batch", "deep")
-END_TO_END = ("e2e", "e2e-5", PACED)
+END_TO_END = ("e2e", "e2e-5")
 CHARTED = (*BASIC, "e2e")
+SECURED = ("push", *CHARTED)
 SYSTEMS = {
     "bare": System("Bare synced log", "bare", 2, (*BASIC, "small")),
     "ledgermq": System("LedgerMQ", "ledgermq", 2, tuple(LOADS), failover_case="floating-kill"),
@@ -103,8 +109,8 @@ SYSTEMS = {
     "ledgermq-groups": System("LedgerMQ, three groups", "ledgermq", 2, ("closed",)),
     "ledgermq-journal": System("LedgerMQ, journal", "ledgermq", 2, BASIC, journal=True),
     "before": System("LedgerMQ, older version", "ledgermq", 2, BASIC),
-    "ledgermq-async": System("LedgerMQ, ASYNC_FLUSH", "ledgermq", 0, DEPTHS),
-    "kafka": System("Kafka, 8 partitions", "kafka", 0, (*DEPTHS, *END_TO_END, "backlog")),
+    "ledgermq-async": System("LedgerMQ, ASYNC_FLUSH", "ledgermq", 0, ("push", "push-batches", *DEPTHS)),
+    "kafka": System("Kafka, 8 partitions", "kafka", 0, ("push", *DEPTHS, *END_TO_END, "backlog")),
     "kafka-1": System("Kafka, 1 partition", "kafka", 0, (*DEPTHS, *OFFERED, "e2e"), partitions=1),
     "kafka-fsync": System("Kafka, 8 partitions, fsync", "kafka", 3, (*BASIC, "batch", *END_TO_END)),
     "kafka-1-fsync": System("Kafka, 1 partition, fsync", "kafka", 3, (*BASIC, "batch", *END_TO_END), partitions=1),
@@ -112,23 +118,23 @@ SYSTEMS = {
     "nats": System("NATS JetStream", "nats", 0, (*BASIC, *OFFERED, "e2e", "backlog")),
     "nats-fsync": System("NATS JetStream, fsync", "nats", 2, (*BASIC, *END_TO_END)),
     "nats-fsync-journal": System("NATS JetStream, fsync, journal", "nats", 2, BASIC, journal=True),
-    "dledger": System("RocketMQ DLedger", "rocketmq", 0, (*BASIC, "java", "offered-2k", "offered-5k", "offered-20k", "e2e"),
+    "dledger": System("RocketMQ DLedger", "rocketmq", 0, ("push", *BASIC, "offered-2k", "offered-5k", "offered-20k", "e2e"),
                       failover_case="rocketmq-kill"),
-    "rocketmq-single": System("RocketMQ, one async master", "rocketmq", 0, (*BASIC, "java", "batch", "e2e", "backlog"), copies=1),
-    "rocketmq-slave": System("RocketMQ master/slave", "rocketmq", 0, BASIC, copies=2),
+    "rocketmq-single": System("RocketMQ, one async master", "rocketmq", 0, ("push", *BASIC, "batch", "e2e", "backlog"), copies=1),
+    "rocketmq-slave": System("RocketMQ master/slave", "rocketmq", 0, ("push", "pop", *BASIC), copies=2),
     "rocketmq-slave-fsync": System("RocketMQ master/slave, fsync", "rocketmq", 1, (*BASIC, *END_TO_END), copies=2),
     "rocketmq-proxy": System("RocketMQ, one master, fsync, proxy", "rocketmq", 1, ("grpc",), copies=1, proxy=True),
-    "ledgermq-tls": System("LedgerMQ, TLS", "ledgermq", 2, CHARTED, secured=True),
-    "ledgermq-archive": System("LedgerMQ, TLS and archive", "ledgermq", 2, CHARTED, secured=True, archive=True),
-    "kafka-tls": System("Kafka, 8 partitions, TLS", "kafka", 0, CHARTED, secured=True),
+    "ledgermq-tls": System("LedgerMQ, TLS", "ledgermq", 2, SECURED, secured=True),
+    "ledgermq-archive": System("LedgerMQ, TLS and bucket", "ledgermq", 2, SECURED, secured=True, archive=True),
+    "kafka-tls": System("Kafka, 8 partitions, TLS", "kafka", 0, SECURED, secured=True),
     "kafka-1-tls": System("Kafka, 1 partition, TLS", "kafka", 0, CHARTED, partitions=1, secured=True),
     "nats-tls": System("NATS JetStream, TLS", "nats", 0, CHARTED, secured=True),
     "dledger-tls": System("RocketMQ DLedger, TLS", "rocketmq", 0, CHARTED, secured=True),
-    "rocketmq-slave-tls": System("RocketMQ master/slave, client TLS", "rocketmq", 0, CHARTED, copies=2, secured=True),
+    "rocketmq-slave-tls": System("RocketMQ master/slave, client TLS", "rocketmq", 0, SECURED, copies=2, secured=True),
 }
 # These are the runs that the headline targets and rate.svg need.
-HEADLINE = {"bare": ("closed",), "ledgermq": ("closed", "pipelined", "small", "e2e", "backlog"), "kafka": ("backlog",),
-            "kafka-1": ("small", "e2e"), **{name: CHARTED for name, system in SYSTEMS.items() if system.secured}}
+HEADLINE = {"ledgermq": ("push", "pop", "grpc"),
+            **dict.fromkeys(("ledgermq-async", "ledgermq-archive", "rocketmq-slave", "kafka"), ("push",))}
 SYNCED_PEERS = [name for name, system in SYSTEMS.items()
                 if system.synced_copies and system.product != "ledgermq" and "e2e" in system.default_loads]
 
@@ -179,10 +185,6 @@ def read_plan(env: Mapping[str, str]) -> Plan:
     used = {"all", "headline", *selected, *(load for its_loads in selected.values() for load in its_loads)}
     if unused := [name for name in systems + loads if name not in used]:
         raise ValueError(f"SYSTEMS, LOADS and KILLS leave nothing to run for: {' '.join(unused)}")
-    if PACED in used and not any("e2e" in selected.get(name, ()) for name in SYNCED_PEERS):
-        if PACED in loads:
-            raise ValueError(f"{PACED} needs the load e2e on one of: {' '.join(SYNCED_PEERS)}")
-        selected = {name: [load for load in its_loads if load != PACED] for name, its_loads in selected.items()}
     return Plan(selected, repetitions, read_number(env, "RUN_SECONDS", 12, MIN_SECONDS, 600),
                 read_number(env, "WARM_SECONDS", 60, 0, 600), kills, before and os.path.abspath(before), env.get("EXTRA", ""))
 

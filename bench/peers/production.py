@@ -5,6 +5,7 @@ All get the same protocol, cipher suite and kind of certificate, and their clien
 import json
 import re
 import secrets
+import ssl
 import subprocess
 from abc import abstractmethod
 
@@ -12,6 +13,7 @@ from deployments import HOST, TOPIC, Deployment, Kafka, LedgerMQ, Nats, RocketMQ
 from launcher import Server
 from plan import BIN, DATA, MIB, TOP, Row
 from refusals import expect_refusal
+from s3_mock import S3Mock
 
 PROTOCOL, CIPHER = "TLSv1.3", "TLS_AES_128_GCM_SHA256"
 USER, PASSWORD = "bench", secrets.token_hex(16)
@@ -21,6 +23,8 @@ NAMESRV_KEYS, CLIENT_KEYS = KEYS / f"namesrv-{HOST}", KEYS / f"client-{USER}"
 AUTHORITY, USER_KEY, ADMIN_KEY, ARCHIVE_KEY = (KEYS / name for name in ("ca.pem", "user.key", "admin.key", "archive.key"))
 MQPERF_FLAGS = ("--tlsConfigFile", CLIENT_KEYS / "tls.properties"), ("--accessKeyFile", USER_KEY)
 PEER_FLAGS = ("-C", AUTHORITY), ("-u", USER, "-p", PASSWORD)  # These are for kafkaload and natsload.
+# RocketMQ's Java client takes these for the whole JVM, and uses them where TLS is on.
+JAVA_TLS_OPTIONS = ("-Dtls.test.mode.enable=false", f"-Dtls.config.file={CLIENT_KEYS}/tls.properties")
 
 
 def make_keys() -> None:
@@ -36,6 +40,7 @@ class Secured(Deployment):
     # These are patterns for what the generator prints when it lacks TLS, or credentials.
     plaintext_refusal: str
     anonymous_refusal: str
+    java_credentials = {"authority": AUTHORITY, "user": USER, "password": PASSWORD}  # noqa: RUF012 (nobody changes it)
 
     @abstractmethod
     def stranger(self) -> list[object]:
@@ -71,17 +76,25 @@ class SecuredLedgerMQ(Secured, LedgerMQ):
 
 
 class ArchivingLedgerMQ(SecuredLedgerMQ):
-    """The store is in memory, because a real one has disks of its own. The mount ends with our namespace."""
+    """The bucket is a mock of S3 in this process, so its processor time is not the brokers'.
+
+    Its objects are in memory, because a real one has disks of its own. The mount ends with our namespace."""
 
     STORE = DATA / "archive"
     SETTLED_BYTES = 40 * MIB  # Up to archiveObjectBytes of the log wait for more to come.
+    bucket: S3Mock | None = None
 
     def more_settings(self) -> str:
-        return f"{super().more_settings()}archiveUrl=file://{self.STORE}\narchiveKeyFile={ARCHIVE_KEY}\n"
+        settings = {"archiveUrl": f"s3://{S3Mock.bucket}/bench", "archiveCaFile": AUTHORITY, "archiveKeyFile": ARCHIVE_KEY}
+        return super().more_settings() + "".join(f"{key}={value}\n" for key, value in settings.items())
 
     def start(self) -> None:
         self.STORE.mkdir(exist_ok=True)
         subprocess.run(["mount", "-t", "tmpfs", "archive", self.STORE], check=True)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(NAMESRV_KEYS / "cert.pem", NAMESRV_KEYS / "key.pem")
+        self.bucket = S3Mock(self.STORE, tls)
+        self.cluster.env |= self.bucket.env()
         super().start()
 
     def unarchived_bytes(self) -> int:
@@ -98,8 +111,11 @@ class ArchivingLedgerMQ(SecuredLedgerMQ):
 
     def remove(self) -> None:
         super().remove()
+        if self.bucket:
+            self.bucket.close()
+            self.bucket = None
         if self.STORE.is_mount():
-            subprocess.run(["umount", self.STORE], check=True)
+            subprocess.run(["umount", "--lazy", self.STORE], check=True)
 
 
 class SecuredRocketMQ(Secured, RocketMQ):

@@ -8,11 +8,12 @@ from pathlib import Path
 
 from charts import pictures
 from figures import TARGETS, Figure, Results, losses, read_rows, shown
-from plan import FAILOVER, LOADS, SYSTEMS, Row
+from plan import FAILOVER, JAVA_LOADS, LOADS, SYSTEMS, Row
 
 METRICS = {"rate": "msg/s", "p50_ms": "p50 ms", "p99_ms": "p99 ms", "read_mib": "read from disk MiB",
            "resident_mib": "resident MiB", "amplification": "bytes written per byte",
-           "server_us": "brokers' µs/msg", "unarchived_mib": "left to archive MiB",
+           "server_us": "brokers' µs/msg", "client_us": "clients' µs/msg", "delivery_us": "brokers' µs/delivery",
+           "unarchived_mib": "left to archive MiB",
            "send_gap_s": "send gap s", "consume_gap_s": "consumer gap s"}
 TITLES = {name: load.title for name, load in LOADS.items()} | {FAILOVER: "leader killed"}
 
@@ -38,7 +39,7 @@ def describe_run(header: Row) -> str:
 
 def overview(results: Results) -> str:
     loads = [name for name, load in LOADS.items()
-             if not (load.rate or load.groups) and any(results.get(s, name, "rate") for s in SYSTEMS)]
+             if not (load.rate or load.groups or load.java_consumer) and any(results.get(s, name, "rate") for s in SYSTEMS)]
     rows = []
     for name, system in sorted(SYSTEMS.items(), key=lambda item: not item[1].synced_copies):
         rates = [cell(results.get(name, load, "rate")) for load in loads]
@@ -82,13 +83,22 @@ def consumer_table(results: Results) -> str:
     return table(["Load", "System", *(METRICS[metric] for metric in ("rate", "p50_ms", "p99_ms", "read_mib"))], rows)
 
 
-def production_table(results: Results) -> str:
-    metrics = ("rate", "p99_ms", "server_us", "unarchived_mib")
+def figure_table(results: Results, loads: Iterable[str], systems: list[str], metrics: tuple[str, ...]) -> str:
     return table(["Load", "System", *(METRICS[metric] for metric in metrics)],
-                 ([load.title, system.title + (" (JVM not warm)" if results.is_cold(name, key) else ""),
-                   *(cell(results.get(name, key, metric), metric == "rate") for metric in metrics)]
-                  for key, load in LOADS.items() for name, system in SYSTEMS.items()
-                  if system.secured and results.get(name, key, "rate")))
+                 ([LOADS[load].title, SYSTEMS[name].title + (" (JVM not warm)" if results.is_cold(name, load) else ""),
+                   *(cell(results.get(name, load, metric), metric == "rate") for metric in metrics)]
+                  for load in loads for name in systems if results.get(name, load, "rate")))
+
+
+def java_table(results: Results) -> str:
+    metrics = ("rate", "p50_ms", "p99_ms", "server_us", "client_us", "delivery_us", "unarchived_mib")
+    return figure_table(results, JAVA_LOADS, list(SYSTEMS), metrics)
+
+
+def production_table(results: Results) -> str:
+    return figure_table(results, (load for load in LOADS if load not in JAVA_LOADS),
+                        [name for name, system in SYSTEMS.items() if system.secured],
+                        ("rate", "p99_ms", "server_us", "unarchived_mib"))
 
 
 def markdown(results: Results, picture_names: list[str]) -> str:
@@ -97,6 +107,9 @@ def markdown(results: Results, picture_names: list[str]) -> str:
         "Figures are medians, with ranges in parentheses. "
         "bench/peers/README.md explains the method, and summary.json has all figures.",
         "## Failed or missing runs", "\n".join(f"    {problem}" for problem in results.problems()) or "None.",
+        "## Java clients",
+        "The rate is the highest at which the consumer keeps up. Latency is from send to receipt, at half of it.",
+        java_table(results),
         "## With TLS and authentication", production_table(results),
         "## Messages a second", overview(results),
         "## With consumers", "Latency is from send to receipt. For the backlog, it is that of the producer beside it.",

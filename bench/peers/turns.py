@@ -9,20 +9,20 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Mapping
-from dataclasses import replace
 
 import consumers
-from deployments import TIMEOUT_S, TOPIC, BareLog, Deployment, Kafka, LedgerMQ, Nats, RocketMQ, java, mount_journal
-from fetch import CLIENT_CLASSES, JAVA_CLIENT
-from figures import Results, read_rows
+from deployments import TIMEOUT_S, BareLog, Deployment, Kafka, LedgerMQ, Nats, RocketMQ, mount_journal
+from fetch import JAVA_CLIENT, library_of
+from java_loads import Driver
 from meter import KEEP_FREE_BYTES, Generator, free_bytes
-from plan import DATA, FAILOVER, GIB, HERE, LOADS, LOGS, PACED, RESULTS, SYNCED_PEERS, SYSTEMS, Load, Plan, Row, rotated
+from plan import DATA, FAILOVER, GIB, HERE, LOADS, LOGS, RESULTS, SYSTEMS, Load, Plan, Row, rotated
 from production import ArchivingLedgerMQ, Secured, SecuredKafka, SecuredLedgerMQ, SecuredNats, SecuredRocketMQ, make_keys
 
 ERRORS = (RuntimeError, OSError, ValueError, subprocess.SubprocessError)
 WARM_UP_MS = 500  # Each run first sends for this long without counting.
 WARM_RUN_S = 4
+JAVA_WARM_RUN_S = 12  # Each such run has a topic of its own.
+DRIVER_WARM_SHARE = 0.5  # This is a Java client's warm-up for each load, in units of WARM_SECONDS.
 PROBE = Load("probe", 8, 8)
 # Many small requests warm a JVM fastest and store little.
 WARM_LOADS = [Load("warm-up", 16, size=128), LOADS["small"], Load("warm-up", 2)]
@@ -68,36 +68,37 @@ class Comparison:
     def __init__(self, plan: Plan) -> None:
         self.plan = plan
         self.deployments = deployments_of(plan)
-        self.java_producer: Generator | None = None
+        self.drivers: dict[str, Driver] = {}  # These are by library.
+        self.warm_loads: set[tuple[str, Load]] = set()  # These have a library, and a load that its driver has run.
 
-    def send_from_java(self, deployment: Deployment, load: Load, seconds: int, warm_up_ms: int) -> Row:
-        if not self.java_producer:
-            self.java_producer = Generator([*java(DATA / "producer", "512m", CLIENT_CLASSES), "Producer"])
-            for _ in range(0, self.plan.warm_seconds // 2, WARM_RUN_S):
-                self.send_from_java(deployment, load, WARM_RUN_S, 0)
-        producer = self.java_producer
+    def run_java(self, deployment: Deployment, system: str, load: Load, seconds: int, is_warm_up: bool) -> Row:
+        library = library_of(system, load)
+        if library not in self.drivers:
+            self.drivers[library] = Driver(library)
+        driver = self.drivers[library]
         try:
-            print(deployment.namesrv, TOPIC, load.connections, load.size, seconds, warm_up_ms,
-                  file=producer.process.stdin, flush=True)
-            return producer.measure(deployment.pids(), seconds)
+            if not is_warm_up and (library, load) not in self.warm_loads:
+                for _ in range(round(self.plan.warm_seconds * DRIVER_WARM_SHARE / JAVA_WARM_RUN_S)):
+                    driver.warm(deployment, SYSTEMS[system], load, JAVA_WARM_RUN_S)
+            self.warm_loads.add((library, load))
+            return (driver.warm if is_warm_up else driver.search)(deployment, SYSTEMS[system], load, seconds)
         except ERRORS:
-            producer.process.kill()
-            self.java_producer = None
+            self.drivers.pop(library).process.kill()
+            self.warm_loads = {pair for pair in self.warm_loads if pair[0] != library}
             raise
 
     def send(self, deployment: Deployment, system: str, load: Load, seconds: int, warm_up_ms: int = 0) -> Row:
         os.sync()
         free = free_bytes()
-        if load.java:
-            row = self.send_from_java(deployment, load, seconds, warm_up_ms)
+        if load.java_consumer:
+            row = self.run_java(deployment, system, load, seconds, is_warm_up=not warm_up_ms)
         elif load.groups or load.backlog:
             row = consumers.measure(deployment, SYSTEMS[system], load, seconds)
         else:
-            command = (deployment.grpc_generator(load, seconds) if load.grpc
-                       else [*deployment.generator(SYSTEMS[system], load, warm_up_ms), "-d", seconds])
+            command = [*deployment.generator(SYSTEMS[system], load, warm_up_ms), "-d", seconds]
             with contextlib.closing(Generator(command)) as generator:
                 row = generator.measure(deployment.pids(), seconds)
-        row |= deployment.work_left()
+        row = deployment.work_left() | row
         deployment.wait_until(deployment.is_settled, "the servers to settle")
         deployment.stored_bytes += free - free_bytes()
         return row
@@ -120,29 +121,34 @@ class Comparison:
 
     def warm(self, deployment: Deployment) -> None:
         systems = self.deployments[deployment]
-        loads = list(WARM_LOADS)
-        if any("batch" in self.plan.loads[system] for system in systems):
+        planned = [LOADS[name] for name in LOADS if any(name in self.plan.loads[system] for system in systems)]
+        loads = [load for load in planned if load.java_consumer or load.groups == 1]
+        if not all(load.java_consumer for load in planned):
+            loads += WARM_LOADS
+        if LOADS["batch"] in planned:
             loads.append(Load("warm-up", 2, 2, size=128, batch=8))
-        loads += [LOADS[name] for name in ("java", "e2e") if any(name in self.plan.loads[system] for system in systems)]
-        if SYSTEMS[deployment.name].proxy:
-            loads = [LOADS["grpc"]]
         runs = itertools.cycle(itertools.product(loads, systems))
-        for load, system in itertools.islice(runs, round(self.plan.warm_seconds * deployment.warm_share / WARM_RUN_S)):
-            row = self.send(deployment, system, load, WARM_RUN_S)
+        left_s = self.plan.warm_seconds * deployment.warm_share
+        while left_s > 0:
+            load, system = next(runs)
+            seconds = JAVA_WARM_RUN_S if load.java_consumer else WARM_RUN_S
+            left_s -= seconds
+            row = self.send(deployment, system, load, seconds)
             print(f"{'':9}{system:21}{'warm-up':12}{row['acknowledged_rate']:9,.0f} msg/s   JIT {row['compiler_share']:.0%}",
                   flush=True)
 
-    def make_space(self) -> None:
+    def make_space(self, load: Load) -> None:
         """Removes the largest deployments until a run fits. They start and warm up again when they are needed."""
+        needed = (self.plan.run_seconds + 2) * GIB * (3 if load.java_consumer else 1)
         for deployment in sorted(self.deployments, key=lambda d: -d.stored_bytes):
-            if free_bytes() < KEEP_FREE_BYTES + (self.plan.run_seconds + 2) * GIB and deployment.stored_bytes > GIB:
+            if free_bytes() < KEEP_FREE_BYTES + needed and deployment.stored_bytes > GIB:
                 print(f"         removing the data of {deployment.name} to keep the disk free", flush=True)
                 deployment.remove()
         if free_bytes() < KEEP_FREE_BYTES + 2 * GIB:
             raise RuntimeError(f"the disk has {free_bytes() // GIB} GiB free, and {KEEP_FREE_BYTES // GIB} must stay free")
 
-    def prepare(self, deployment: Deployment) -> None:
-        self.make_space()
+    def prepare(self, deployment: Deployment, load: Load) -> None:
+        self.make_space(load)
         if not deployment.started:
             deployment.started = True
             if SYSTEMS[deployment.name].journal:
@@ -157,40 +163,33 @@ class Comparison:
             self.probe(deployment)
         deployment.serving = True
 
-    def take_turn(self, deployment: Deployment, repetition: int, loads: Mapping[str, Load]) -> None:
+    def take_turn(self, deployment: Deployment, repetition: int) -> None:
         systems = rotated(self.deployments[deployment], repetition, self.plan.repetitions)
-        runs = [(system, name) for system in systems for name in self.plan.loads[system] if name in loads]
+        runs = [(system, name) for system in systems for name in self.plan.loads[system]]
         start_error = ""
         for system, name in runs:
             if start_error:
                 record(system, name, repetition=repetition, error=start_error)
                 continue
             try:
-                self.prepare(deployment)
-                row = self.send(deployment, system, loads[name], loads[name].seconds(self.plan.run_seconds), WARM_UP_MS)
+                self.prepare(deployment, LOADS[name])
+                row = self.send(deployment, system, LOADS[name], LOADS[name].seconds(self.plan.run_seconds), WARM_UP_MS)
             except ERRORS as error:
                 row = {"error": str(error)}
                 start_error = "" if deployment.serving else str(error)
                 deployment.remove()
-            record(system, name, repetition=repetition, offered=loads[name].rate, **row)
+            record(system, name, repetition=repetition, **row)
         deployment.end_turn()
 
-    def repeat(self, loads: Mapping[str, Load]) -> None:
+    def run(self) -> None:
         for repetition in range(self.plan.repetitions):
             print(f"repetition {repetition + 1} of {self.plan.repetitions}", flush=True)
             for deployment in rotated(list(self.deployments), repetition, self.plan.repetitions):
-                self.take_turn(deployment, repetition, loads)
-
-    def run(self) -> None:
-        self.repeat({name: load for name, load in LOADS.items() if name != PACED})
-        results = Results(read_rows(RESULTS))
-        rates = [rate.median for name in SYNCED_PEERS if (rate := results.get(name, "e2e", "rate"))]
-        if rates and any(PACED in loads for loads in self.plan.loads.values()):
-            self.repeat({PACED: replace(LOADS[PACED], rate=round(max(rates) / 2))})
+                self.take_turn(deployment, repetition)
         for deployment in self.deployments:
             deployment.remove()
-        if self.java_producer:
-            self.java_producer.process.kill()
+        for driver in self.drivers.values():
+            driver.process.kill()
         os.sync()
 
 

@@ -12,9 +12,10 @@ from brokers import run  # noqa: E402 (it needs the path)
 from charts import pictures  # noqa: E402 (it needs the path)
 from consumers import figures_of  # noqa: E402 (it needs the path)
 from figures import HEADLINE_TARGETS, TARGETS, Figure, Results, Target, losses, metrics_of  # noqa: E402 (it needs the path)
+from java_loads import find_highest  # noqa: E402 (it needs the path)
 from plan import LOADS, SYSTEMS, read_plan, rotated  # noqa: E402 (it needs the path)
 from refusals import expect_refusal  # noqa: E402 (it needs the path)
-from report import consumer_table, loss_table, overview, production_table, target_table, write_report  # noqa: E402 (the path)
+from report import java_table, loss_table, overview, production_table, target_table, write_report  # noqa: E402 (the path)
 from turns import deployments_of  # noqa: E402 (it needs the path)
 
 MIB = 1 << 20
@@ -92,8 +93,6 @@ def tables_state_their_caveats(_):
         results = Results([result("ledgermq", 900, "batch"), result("kafka-1", rate, "batch", compiler_share=share)])
         assert [row[-1] for row in body(target_table(results)) if row[-1] != "not measured"] == [verdict]
         assert [row[:2] for row in body(overview(results))] == [["LedgerMQ", "2 of 3"], ["Kafka, 1 partition", "0 of 3"]]
-    results = Results([result("ledgermq", 1000, "e2e-half", offered=2000), result("nats-fsync", 1900, "e2e-half", offered=2000)])
-    assert [row[1] for row in body(consumer_table(results))] == ["LedgerMQ (saturated)", "NATS JetStream, fsync"]
 
 
 def secured_systems_meet_only_each_other(_):
@@ -101,11 +100,11 @@ def secured_systems_meet_only_each_other(_):
     results = Results([*plain, result("ledgermq-archive", 222, unarchived_bytes=7 * MIB),
                        result("kafka-tls", 333, compiler_share=0.5)])
     assert {(x.system, x.peer) for x in losses(results)} == {("ledgermq", "kafka"), ("ledgermq-archive", "kafka-tls")}
-    assert body(production_table(results)) == [["64 producers", "LedgerMQ, TLS and archive", "222", "4", "10", "7"],
+    assert body(production_table(results)) == [["64 producers", "LedgerMQ, TLS and bucket", "222", "4", "10", "7"],
                                                ["64 producers", "Kafka, 8 partitions, TLS (JVM not warm)", "333", "4", "10", ""]]
     drawn, without = pictures(results), pictures(Results(plain))
-    assert [text for text in ElementTree.fromstring(drawn["rate"]).itertext() if text.isdigit()] == ["222", "333"]
-    assert (without["rate"], without["rate-open"]) == (drawn["rate-open"], "")
+    assert [text for text in ElementTree.fromstring(drawn["rate-secured"]).itertext() if text.isdigit()] == ["222", "333"]
+    assert (without["rate-open"], without["rate-secured"]) == (drawn["rate-open"], "")
 
 
 def tls_in_a_title_means_tls(_):
@@ -114,6 +113,7 @@ def tls_in_a_title_means_tls(_):
             for command in (deployment.generator(system, LOADS["one"], 0), deployment.consumer(system, "t", "g")):
                 flags = {"--tlsConfigFile", "--accessKeyFile", "-C", "-u"} & set(command)
                 assert len(flags) == (2 if "TLS" in system.title else 0), (system, command)
+            assert bool(deployment.java_credentials) == ("TLS" in system.title), system
 
 
 def only_a_refusal_proves_security(_):
@@ -132,6 +132,26 @@ def the_slowest_group_counts(_):
     assert figures_of(LOADS["backlog"], sent, groups[:1]) == {"acknowledged_rate": 7}
 
 
+def the_search_brackets_the_capacity(_):
+    for capacity, found, steps in ((1020, 1000, 3), (1060, 1049, 3), (960, 953, 3), (1300, 1210, 4), (600, 564, 4)):
+        offered = []
+        assert find_highest(1000, lambda rate: offered.append(rate) or rate <= capacity) == found, offered  # noqa: B023 (at once)
+        assert len(offered) == steps and max(offered) > capacity, offered
+    assert refusal(find_highest, 1000, lambda _: True, kind=RuntimeError).endswith("passed")
+    assert refusal(find_highest, 1000, lambda _: False, kind=RuntimeError).endswith("failed")
+
+
+def java_loads_lead_the_report(_):
+    results = Results([{"plan": {}, "machine": "small"}, result("ledgermq", 300, "push", delivery_cpu_s=2e-6),
+                       result("ledgermq", 100, "pop", delivery_cpu_s=7e-6), result("ledgermq-archive", 250, "push"),
+                       result("rocketmq-slave", 200, "push"), result("ledgermq", 999)])
+    assert [(t.value(results), t.verdict(results)) for t in HEADLINE_TARGETS] == [
+        (1.5, "met"), (None, "not measured"), (3.5, "missed")]
+    assert body(java_table(results))[-1] == ["Java POP consumer", "LedgerMQ", "100", "1", "4", "10", "5", "7", ""]
+    labels = [text for text in ElementTree.fromstring(pictures(results)["rate"]).itertext() if text.isdigit()]
+    assert labels == ["300", "4", "250", "4", "200", "4"]
+
+
 def partial_report(root):
     plan = read_plan({"SYSTEMS": "ledgermq kafka nats", "LOADS": "closed offered-2k failover", "REPETITIONS": "1"})
     rows = [{"plan": vars(plan), "versions": {}, "date": "today", "machine": "<small>", "load_average": 0},
@@ -147,27 +167,25 @@ def partial_report(root):
     assert all(part in (out / "report.md").read_text(encoding="utf-8") for part in [*problems, "| 12,345 |"])
     assert json.loads((out / "summary.json").read_text())["figures"]["ledgermq"]["closed"]["rate"]["median"] == 12345
     labels = {path.stem: list(ElementTree.parse(path).getroot().itertext()) for path in out.glob("*.svg")}
-    assert labels.keys() == {"rate", "cpu", "latency", "failover"}
-    assert "12,345" in labels["rate"] and "0.25" in labels["failover"]
+    assert labels.keys() == {"rate-open", "cpu", "latency", "failover"}
+    assert "12,345" in labels["rate-open"] and "0.25" in labels["failover"]
     source.write_text(source.read_text() + "\n")
     assert "results.jsonl:8" in refusal(write_report, [source], out)
 
 
 def variables(root):
-    assert read_plan({"SYSTEMS": "nats,dledger", "LOADS": "deep java"}).loads == {"nats": ["deep"], "dledger": ["java", "deep"]}
+    assert read_plan({"SYSTEMS": "nats,dledger", "LOADS": "deep pop"}).loads == {"nats": ["deep"], "dledger": ["pop", "deep"]}
     assert read_plan({"RUN_SECONDS": "2"}).run_seconds == 2
     for name, value in (("SYSTEMS", "kafak"), ("LOADS", "x"), ("RUN_SECONDS", "1"), ("REPETITIONS", "2.5"), ("BEFORE", root)):
         message = refusal(read_plan, {name: value})
         assert name in message and repr(value) in message
-    assert refusal(read_plan, {"SYSTEMS": "ledgermq nats", "LOADS": "java"}).endswith(": nats")
-    assert "needs the load e2e" in refusal(read_plan, {"SYSTEMS": "ledgermq kafka", "LOADS": "e2e e2e-half"})
-    assert "e2e-half" not in read_plan({"SYSTEMS": "ledgermq"}).loads["ledgermq"]
+    assert refusal(read_plan, {"SYSTEMS": "ledgermq nats", "LOADS": "push"}).endswith(": nats")
     assert ["".join(rotated(list("abcdef"), i, 3)) for i in range(3)] == ["abcdef", "bafedc", "efabcd"]
 
 
 def defaults_cover_targets(_):
     for env, wanted in (({"KILLS": "0"}, TARGETS), ({"LOADS": "headline"}, HEADLINE_TARGETS)):
-        planned = [result(system, 1, load) for system, loads in read_plan(env).loads.items() for load in loads]
+        planned = [result(system, 1, load, delivery_cpu_s=1) for system, loads in read_plan(env).loads.items() for load in loads]
         results = Results([{"plan": {}, "machine": "small"}, *planned])
         assert [target for target in wanted if target.value(results) is None] == []
         assert "not measured" not in pictures(results)["rate"]
@@ -175,5 +193,6 @@ def defaults_cover_targets(_):
 
 TESTS = (costs, page_cache, targets, lost_rows, every_configuration_shows_its_losses, tables_state_their_caveats,
          secured_systems_meet_only_each_other, tls_in_a_title_means_tls, only_a_refusal_proves_security,
-         the_slowest_group_counts, partial_report, variables, defaults_cover_targets)
+         the_slowest_group_counts, the_search_brackets_the_capacity, java_loads_lead_the_report, partial_report, variables,
+         defaults_cover_targets)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
