@@ -32,9 +32,15 @@ def start(root, count=1, **settings):
 
 
 def start_scrubbed(root, **settings):
-    """Returns a group that will not list its archive again. A restart ends the rounds that a first snapshot causes."""
-    group = start(root, archiveScrubIntervalMs=3600000, **settings)
+    """Returns a group that will not list its archive again. A restart ends the rounds that a first snapshot causes.
+
+    Its message is archived before that. Otherwise a copy could be made between an object's upload and its entry."""
+    group = start(root, archiveScrubIntervalMs=3600000, **settings | {"archiveIntervalMs": 100})
+    until(lambda: group.info()["archiveObjects"] != "0", "the message is archived")
     group.end()
+    for each in group.settings, group.replicas[0].settings:
+        del each["archiveIntervalMs"]
+        each.update(settings)
     group.start()
     until(lambda: group.info()["archiveScrubTime"] != "0", "the scrubber's first round")
     group.await_backup()
