@@ -146,6 +146,13 @@ void __wrap_conn_pause(struct conn *c, bool paused)
     c->is_paused = paused;
 }
 
+/* The simulated sockets have no turns in which one could come first. */
+STAND_IN(conn_prioritize);
+void __wrap_conn_prioritize(struct conn *c)
+{
+    (void)c;
+}
+
 STAND_IN(conn_by_id);
 struct conn *__wrap_conn_by_id(struct loop *loop, uint64_t id)
 {
