@@ -75,6 +75,9 @@ static inline void rig_raise(const struct front *f, struct front_event *e)
 
 /* A test defines RIG_MODULES as the rows that it needs, beside the two that a new leader runs. A test of the whole
  * broker defines RIG_ALL_MODULES, and gets all rows that work without a real store. */
+#ifndef RIG_MODULES
+#define RIG_MODULES
+#endif
 static inline void rig_start_modules(void)
 {
     struct err err;

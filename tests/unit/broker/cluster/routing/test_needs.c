@@ -2,7 +2,6 @@
  * test_needs.c - every row of a broker's two tables of request codes has NEEDS in requests.def, or is meant to
  * be beyond all rules. A forgotten code would be safe, but useless to all except Super users.
  */
-#define RIG_MODULES MODULE_front
 #include "broker/cluster/routing/routing.h"
 #include "broker/pipeline/access/needs.h"
 #include "tests/unit/broker/process/rig.h"

@@ -1,7 +1,6 @@
 /* test_clock_step.c - which messages count as stamped by a clock that was set back. */
 #include "broker/messaging/delay/clock_step.h"
 
-#define RIG_MODULES MODULE_front
 #include "tests/unit/broker/process/rig.h"
 
 #define HOUR UINT64_C(3600000)

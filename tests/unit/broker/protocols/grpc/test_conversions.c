@@ -1,5 +1,4 @@
 /* test_conversions.c - each field of a delivered message and of a client's settings. */
-#define RIG_MODULES MODULE_front
 #include "broker/protocols/grpc/client_settings.h"
 #include "broker/protocols/grpc/core/delivery.h"
 #include "broker/protocols/grpc/core/resource.h"

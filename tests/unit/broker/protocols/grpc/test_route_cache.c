@@ -1,5 +1,4 @@
 /* test_route_cache.c - when a send to a lite topic asks for a route, and where it goes while a broker group is down. */
-#define RIG_MODULES MODULE_front
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 
 #define NEAR      route_group("broker-a", "'192.0.2.10:8081'", "'perm':6,'writeQueueNums':1")

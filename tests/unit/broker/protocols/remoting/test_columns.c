@@ -2,7 +2,6 @@
  * test_columns.c - the effect and routing columns of requests.def, against each other and against the codes' names.
  * With a wrong effect a dry run makes its change. With a wrong routing a write is repeated after it was stored.
  */
-#define RIG_MODULES MODULE_front
 #include "broker/protocols/remoting/handlers.h"
 #include "tests/unit/broker/process/rig.h"
 

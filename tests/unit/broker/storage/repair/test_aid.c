@@ -1,5 +1,4 @@
 /* test_aid.c - when the leader lets a damaged replica go. */
-#define RIG_MODULES MODULE_front
 #include "broker/storage/repair/aid.h"
 #include "tests/unit/broker/process/rig.h"
 
