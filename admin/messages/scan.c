@@ -12,6 +12,7 @@
 #include "common/protocol/queue_key.h"
 
 #define FIRST_STEP         8u
+#define INDEX_BLOCK_ROWS   170 /* ROWS_PER_BLOCK of the broker. Only speed depends on this number. */
 #define STEADY_ANSWERS     16u /* Answers to wait before a broker that cut a pull short is asked for more. */
 #define SMALL_ANSWER_BYTES (96u << 10) /* twice as much still fits the 256 KiB that brokers give at once */
 #define OFFSET_MAX         (INT64_MAX / SCAN_QUEUES_MAX / 2) /* so that sums over queues cannot overflow */
@@ -280,9 +281,11 @@ int scan_forward(struct scan *s, struct scan_queue *q, uint32_t most, scan_visit
     return rc;
 }
 
+/* A pull stays within one block of the broker's index. Its answer would end at a block that is not in memory. */
 static int64_t next_begin(const struct scan_queue *q)
 {
-    return within(q->to - q->step, q->from, q->to);
+    int64_t block_begin = (q->to - 1) / INDEX_BLOCK_ROWS * INDEX_BLOCK_ROWS;
+    return within(MAX(q->to - q->step, block_begin), q->from, q->to);
 }
 
 /* Sends the next pulls early, for the queues with the newest unread messages. `rest` is what will be left of `current`
