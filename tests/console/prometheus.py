@@ -348,8 +348,10 @@ def log_outgrows(prom, stage):
     prom.fire("UnreadDeleted", pour, broker=stage.name, topic="Plain")
     until(lambda: all(r.metrics()["ledgermq_log_bytes"] < 10 << 20 for r in stage.running()), "old segments go")
     stage.disk.fill_to(0.97)
+    prom.fire("RetentionBlocked", broker=stage.name)
+    stage.disk.fill_to(0.985)  # Retention has freed some room while the disk was filling.
     away.start()
-    prom.fire("CatchUpBlocked RetentionBlocked", broker=stage.name)
+    prom.fire("CatchUpBlocked", broker=stage.name)
     stage.disk.clear()
     stage.wait()
     prom.quiet(names, broker=stage.name)
