@@ -47,7 +47,7 @@ static bool has_fence(const struct topic *t)
     return t->resize && t->resize->fence;
 }
 
-/* An orderly consumer that is offline has no lock, so every group of an ordered topic counts. */
+/* An orderly consumer may not have locked a queue yet, so every group of an ordered topic counts. */
 static bool is_orderly(const struct front *f, const struct topic *t, struct str group)
 {
     const struct known_reader *row =

@@ -6,6 +6,9 @@
  *
  * A lock is granted when it is free, when the same client holds it (that renews it), and when it has expired by the
  * state's clock (meta.c). Deleting a group leaves its locks to expire, as in RocketMQ.
+ *
+ * An expired lock stays until its room is needed. It shows that the group consumes the topic in order, which resizes,
+ * retirements and spools must know also while the group is offline. So an unlock only makes the lock expire.
  */
 #include "broker/state/internal.h"
 
@@ -144,6 +147,17 @@ static void apply_lock(struct state *s, const struct entry *e, const ProtobufCMe
             s->result.mask[i / 64] |= UINT64_C(1) << (i % 64);
 }
 
+/* Released locks take at most half of the table, so that they never keep a consumer waiting for a sweep. */
+static void lock_release(struct state *s, struct topic_rec *t, struct lock *l)
+{
+    if (s->level < LEVEL_IDENTITY || s->lock_count > s->limits->locks / 2 || s->clock_ms == 0) {
+        lock_drop(s, t, l);
+        return;
+    }
+    lock_set(s, l, str_of(l->client_id), s->clock_ms - 1);
+    lock_put(s, l);
+}
+
 static void apply_unlock(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     (void)e;
@@ -157,7 +171,7 @@ static void apply_unlock(struct state *s, const struct entry *e, const ProtobufC
             continue;
         struct lock *l = locks_find(t, &key);
         if (l && str_is(str_of(cmd->client_id), l->client_id))
-            lock_drop(s, t, l);
+            lock_release(s, t, l);
     }
 }
 

@@ -681,7 +681,7 @@ export default {
     'arg.discardKept': 'Remove queues even if reserve.time or compaction keeps their messages (--discard)',
     'arg.discard': 'Give up dead letters, and messages that no group reads or that a policy keeps (--discard)',
     'hint.routePoll': 'Within this time all clients learn a new route',
-    'hint.ordered': 'Those whose orderly consumers are offline, with commas between',
+    'hint.ordered': 'Those whose orderly consumers have not run yet, with commas between',
     'warning.pausesSends': 'Ordered topics take no sends until you have gone on with the retirement, or cancelled it.',
     'step.kind': 'Step',
     'stepKind.staticTopic': 'Add topic',

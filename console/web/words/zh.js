@@ -657,7 +657,7 @@ export default {
     'arg.discardKept': '即使队列中有由 reserve.time 或压实保留的消息，也缩减队列（--discard）',
     'arg.discard': '放弃死信、无人读取的消息和受保留策略保护的消息（--discard）',
     'hint.routePoll': '所有客户端在此时间内得知新路由',
-    'hint.ordered': '顺序消费者不在线的主题，用逗号分隔',
+    'hint.ordered': '顺序消费者尚未运行过的主题，用逗号分隔',
     'warning.pausesSends': '在你继续或取消退役之前，顺序主题不接受发送。',
     'step.kind': '步骤',
     'stepKind.staticTopic': '添加主题',

@@ -15,7 +15,7 @@ import brokers
 from brokers import HEARTBEAT, code_of, refusal, run, until
 from mqadmin import MQADMIN, MQNAMESRV, NAMESRV, NAMESRV_PORT, admin, value
 from scaling import CLUSTER, STILL_WAITS, commit, create, findings, ordinary, owners, phase, waits, writable
-from static_topics import Cluster
+from static_topics import UNLOCK, Cluster
 
 END, SEND_BACK, LOCK, UPDATE_CONFIG, RECALL, POP, ACK, KV_LIST = 37, 36, 41, 25, 370, 200050, 200051, 219
 PUT_TOPICS, CHANGE_PHASE = 18, 30101
@@ -213,6 +213,18 @@ def a_read_only_topic_pauses_while_the_group_has_its_keys(root):
     admin("retireGroup", "-g", "b", "--cancel")
     until(lambda: writable("other") == "ab", "b is open")
     assert not order() and writable("O") == "a", "the keys stay where they have moved"
+
+
+def a_topic_stays_ordered_after_its_consumer_has_shut_down(root):
+    cluster = Cluster(root)
+    ordinary(cluster, "O", "ab")
+    b = cluster.at("b")
+    b.produce(b"x", topic="O")
+    request = {"consumerGroup": "g", "clientId": "c", "mqSet": [{"topic": "O", "brokerName": "b", "queueId": 0}]}
+    assert json.loads(b.call(LOCK, {}, json.dumps(request).encode())[1])["lockOKMQSet"]
+    b.call(UNLOCK, {}, json.dumps(request).encode())
+    assert "Ordered topics: O" in admin("retireGroup", "-g", "b", "-w", "0", want=1)
+    assert json.loads(b.call(LOCK, {}, json.dumps(request | {"clientId": "next"}).encode())[1])["lockOKMQSet"]
 
 
 def what_would_break_is_refused(root):
@@ -425,7 +437,7 @@ TESTS = (a_group_leaves_and_comes_back, it_waits_for_all_that_is_undelivered, an
          the_pause_for_a_lost_group_ends, a_light_queue_without_readers_counts, a_broadcasting_reader_passes_a_sealed_piece,
          a_lost_group_is_given_up, an_older_group_cannot_pause, a_read_only_topic_pauses_while_the_group_has_its_keys,
          a_lost_group_leaves_an_order_only_during_a_pause, the_pause_begins_before_a_lost_group_leaves_the_routes,
-         a_silent_nameserver_is_named_after_the_takeover)
+         a_silent_nameserver_is_named_after_the_takeover, a_topic_stays_ordered_after_its_consumer_has_shut_down)
 
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in TESTS]))

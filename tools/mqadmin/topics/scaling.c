@@ -414,7 +414,7 @@ static const struct admin_verb retire_group_verb = {
     {{'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
      {'P', "pauseSends", OPT_FLAG, "allow a pause of the ordinary topics that are consumed in order"},
      {'o', "ordered", OPT_VALUE | LIST_COMMAS,
-      "topics whose orderly consumers are offline, with commas between"},
+      "topics whose orderly consumers have not run yet, with commas between"},
      {'D', "discard", OPT_FLAG,
       "give up dead letters, and messages that no group reads or that a policy keeps"},
      {'K', "keep", OPT_FLAG, "begin although a policy keeps messages there, and stop before the last step"},

@@ -1,7 +1,8 @@
 /*
  * test_locks.c - who may consume a queue in order, and until when.
  */
-#include "tests/unit/broker/state/commands.h"
+#include "broker/state/tables/resizes.h"
+#include "tests/unit/broker/state/checks.h"
 
 static void unlock(const char *client, uint32_t queue_id)
 {
@@ -76,6 +77,22 @@ START_TEST(a_lock_command_answers_queue_by_queue)
 }
 END_TEST
 
+START_TEST(a_released_lock_is_free_at_once_and_shows_that_order_matters)
+{
+    put_topic("T", 2, 2);
+    raise_level(LEVEL_IDENTITY - 1 + _i);
+    ck_assert(lock("G", "a", "T", 0, 1000));
+    unlock("a", 0);
+    restart();
+    ck_assert(!state_locked(rig.state, STR("T"), STR("G")));
+    ck_assert_int_eq(state_was_locked(rig.state, STR("T"), 0, STR("G")), _i);
+    ck_assert_int_eq(state_is_consumed_in_order(rig.state, state_topic(rig.state, STR("T"))), _i);
+    ck_assert(lock("G", "b", "T", 0, 1000));
+    unlock("a", 0);
+    ck_assert(!lock("G", "a", "T", 0, 1000));
+}
+END_TEST
+
 static uint32_t lock_many(const char *group, uint32_t from, uint32_t count, uint64_t now_ms)
 {
     entry_locks(&e, group, "c", "wide", from, count, now_ms);
@@ -113,6 +130,19 @@ START_TEST(expired_locks_make_room)
         ck_assert(!restarted || state_digest(rig.state) == digest);
         digest = state_digest(rig.state);
     }
+}
+END_TEST
+
+START_TEST(released_locks_leave_half_of_the_table_free)
+{
+    raise_level(LEVEL_IDENTITY);
+    struct limits few = *rig.state->limits;
+    few.locks = 100;
+    rig.state->limits = &few;
+    put_topic("wide", 100, 100);
+    ck_assert_uint_eq(lock_many("g", 0, 100, 1000), 100);
+    (void)lock_many("g", 0, 100, 0);
+    ck_assert_uint_eq(lock_many("next", 0, 100, 1000), 50);
 }
 END_TEST
 
@@ -182,6 +212,8 @@ int main(void)
     tcase_add_test(tc, expired_locks_make_room);
     tcase_add_test(tc, a_lock_makes_room_only_when_it_has_expired);
     tcase_add_test(tc, a_lock_that_was_taken_after_a_sweep_is_swept_in_its_turn);
+    tcase_add_loop_test(tc, a_released_lock_is_free_at_once_and_shows_that_order_matters, 0, 2);
+    tcase_add_test(tc, released_locks_leave_half_of_the_table_free);
     tcase_add_test(tc, any_queue_of_an_unlock_may_be_gone);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
