@@ -398,8 +398,10 @@ uint64_t state_offset_sum(const struct state *s, const struct topic *t, uint32_t
 
 /* A client of the group has the lock on a queue of the topic: the group consumes it in order. */
 bool state_locked(const struct state *s, struct str topic, struct str group);
-/* A client of the group has locked this queue. The lock may have expired, or have been released (locks.c). */
+/* A client of the group has locked this queue and not unlocked it. The lock may have expired. */
 bool state_was_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group);
+/* A client of the group has locked this queue, and may have unlocked it since. */
+bool state_was_ever_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group);
 /* The client of the group that has the lock on this queue; NULL: none. */
 const char *state_lock_holder(const struct state *s, struct str topic, uint32_t queue_id, struct str group);
 /* Calls `visit` for each lock on a queue of the topic that has not expired. */

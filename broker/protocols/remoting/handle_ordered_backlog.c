@@ -58,7 +58,7 @@ static bool is_orderly(const struct front *f, const struct topic *t, struct str 
     if (topic_is_ordered(t) || has_fence(t) || (g && policy_is_ordered(g)))
         return true;
     for (uint32_t id = 0; id < t->read_queues; id++)
-        if (state_was_locked(f->state, str_of(t->name), id, group))
+        if (state_was_ever_locked(f->state, str_of(t->name), id, group))
             return true;
     return false;
 }

@@ -5,14 +5,15 @@
  * them notices. Here they are replicated, so the new leader knows the owners.
  *
  * A lock is granted when it is free, when the same client holds it (that renews it), and when it has expired by the
- * state's clock (meta.c). Deleting a group leaves its locks to expire, as in RocketMQ.
+ * state's clock (meta.c). Deleting a group leaves the locks that it holds to expire, as in RocketMQ.
  *
- * An expired lock stays until its room is needed. It shows that the group consumes the topic in order, which resizes,
- * retirements and spools must know also while the group is offline. So an unlock only makes the lock expire.
+ * A lock that has expired or was released shows that the group consumes the topic in order, which resizes, retirements
+ * and spools must know also while the group is offline. It stays until the group is deleted, or its room is needed.
  */
 #include "broker/state/internal.h"
 
 #define SWEEP_MS 10000u /* expired locks are looked for at most once in so long, by the state's clock */
+#define RELEASED 0u     /* the expires_ms of a lock that its client has unlocked */
 
 /* In the table of its topic, so that they go with it at once. */
 struct lock {
@@ -147,14 +148,14 @@ static void apply_lock(struct state *s, const struct entry *e, const ProtobufCMe
             s->result.mask[i / 64] |= UINT64_C(1) << (i % 64);
 }
 
-/* Released locks take at most half of the table, so that they never keep a consumer waiting for a sweep. */
+/* A released lock makes the next sweep due at once. So that sweeps stay rare, a table over half full keeps none. */
 static void lock_release(struct state *s, struct topic_rec *t, struct lock *l)
 {
     if (s->level < LEVEL_IDENTITY || s->lock_count > s->limits->locks / 2 || s->clock_ms == 0) {
         lock_drop(s, t, l);
         return;
     }
-    lock_set(s, l, str_of(l->client_id), s->clock_ms - 1);
+    lock_set(s, l, str_of(l->client_id), RELEASED);
     lock_put(s, l);
 }
 
@@ -182,6 +183,21 @@ void locks_drop_queue(struct state *s, struct topic_rec *t, uint32_t queue_id)
     HASH_ITER(hh, t->locks, l, next) {
         if (memcmp(l->key.bytes, prefix.bytes, prefix.len) == 0)
             lock_drop(s, t, l);
+    }
+}
+
+static void drop_group(struct state *s, struct str group, bool clean_offsets)
+{
+    (void)clean_offsets;
+    if (s->level < LEVEL_IDENTITY)
+        return;
+    for (struct topic_rec *t = s->topics_by_uid; t; t = t->by_uid.next) {
+        for (uint32_t id = 0; t->locks && id < t->t.queue_count; id++) {
+            struct key key = key_of_group(locks_table.letter, t->t.uid, id, group);
+            struct lock *l = locks_find(t, &key);
+            if (l && l->expires_ms < s->clock_ms)
+                lock_drop(s, t, l);
+        }
     }
 }
 
@@ -237,6 +253,7 @@ const struct table locks_table = {
     .load = load,
     .digest = digest,
     .drop_topic = drop_topic,
+    .drop_group = drop_group,
 };
 
 /* ---- reading ---- */
@@ -266,13 +283,25 @@ void state_visit_locks(const struct state *s, const struct topic *t, lock_visit_
     }
 }
 
-bool state_was_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group)
+static const struct lock *last_lock(const struct state *s, struct str topic, uint32_t queue_id,
+                                    struct str group)
 {
     const struct topic_rec *t = topics_find(s, topic);
     if (!t)
-        return false;
+        return NULL;
     struct key key = key_of_group(locks_table.letter, t->t.uid, queue_id, group);
-    return locks_find(t, &key) != NULL;
+    return locks_find(t, &key);
+}
+
+bool state_was_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group)
+{
+    const struct lock *l = last_lock(s, topic, queue_id, group);
+    return l && l->expires_ms != RELEASED;
+}
+
+bool state_was_ever_locked(const struct state *s, struct str topic, uint32_t queue_id, struct str group)
+{
+    return last_lock(s, topic, queue_id, group) != NULL;
 }
 
 bool state_locked(const struct state *s, struct str topic, struct str group)

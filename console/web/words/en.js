@@ -559,7 +559,7 @@ export default {
     'arg.attributes': 'Attributes',
     'arg.knownAttributes': 'All attributes',
     'arg.order': 'An order topic',
-    'arg.keepOrder': 'Keep the order of each key, even if nobody consumes in order now',
+    'arg.keepOrder': 'Keep the order of each key, even if nobody has consumed in order yet',
     'arg.file': 'File',
     'arg.time': 'Time',
     'arg.onlyBack': 'Only go back, never skip',

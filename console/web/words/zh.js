@@ -541,7 +541,7 @@ export default {
     'arg.attributes': '属性',
     'arg.knownAttributes': '全部属性',
     'arg.order': '顺序主题',
-    'arg.keepOrder': '即使当前没有顺序消费者，也保持同一 Key 的顺序',
+    'arg.keepOrder': '即使还没有顺序消费者运行过，也保持同一 Key 的顺序',
     'arg.file': '文件',
     'arg.time': '时间点',
     'arg.onlyBack': '只回退，不跳过',

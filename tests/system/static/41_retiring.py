@@ -224,7 +224,8 @@ def a_topic_stays_ordered_after_its_consumer_has_shut_down(root):
     assert json.loads(b.call(LOCK, {}, json.dumps(request).encode())[1])["lockOKMQSet"]
     b.call(UNLOCK, {}, json.dumps(request).encode())
     assert "Ordered topics: O" in admin("retireGroup", "-g", "b", "-w", "0", want=1)
-    assert json.loads(b.call(LOCK, {}, json.dumps(request | {"clientId": "next"}).encode())[1])["lockOKMQSet"]
+    admin("deleteSubGroup", "-c", CLUSTER, "-g", "g")
+    assert waits("b") and phase(cluster, "b") == "closed", "no pause is needed once the consumer group is gone"
 
 
 def what_would_break_is_refused(root):

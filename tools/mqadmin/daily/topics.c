@@ -275,7 +275,7 @@ static const struct admin_verb alter_verb = {
      RETENTION_OPTION,
      ACCESS_OPTION,
      {'a', "attributes", OPT_VALUE | LIST_COMMAS, "key=value,-key"},
-     {'K', "keepOrder", OPT_FLAG, "preserve key order even if no orderly consumer is online"},
+     {'K', "keepOrder", OPT_FLAG, "preserve key order even if no orderly consumer has run yet"},
      DISCARD_OPTION}};
 
 static int delete_topic(struct admin *a, struct err *err)

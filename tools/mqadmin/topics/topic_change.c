@@ -196,7 +196,7 @@ static const struct admin_verb update_topic_verb = {
      {'u', "unit", OPT_VALUE, "true: a unit topic (false)"},
      {'s', "hasUnitSub", OPT_VALUE, "true: has unit subscriptions (false)"},
      {'a', "attributes", OPT_VALUE | LIST_COMMAS, "+key=value,-key"},
-     {'K', "keepOrder", OPT_FLAG, "preserve key order even if no orderly consumer is online"},
+     {'K', "keepOrder", OPT_FLAG, "preserve key order even if no orderly consumer has run yet"},
      {'G', "grace", OPT_VALUE, "seconds within which all producers learn a new route (45)"},
      {'F', "force", OPT_FLAG, "set the numbers at once, even if that hides messages or mixes up keys"},
      DISCARD_OPTION}};

@@ -85,11 +85,28 @@ START_TEST(a_released_lock_is_free_at_once_and_shows_that_order_matters)
     unlock("a", 0);
     restart();
     ck_assert(!state_locked(rig.state, STR("T"), STR("G")));
-    ck_assert_int_eq(state_was_locked(rig.state, STR("T"), 0, STR("G")), _i);
+    ck_assert(!state_was_locked(rig.state, STR("T"), 0, STR("G"))); /* Its pulls wait for no older queue. */
+    ck_assert_int_eq(state_was_ever_locked(rig.state, STR("T"), 0, STR("G")), _i);
     ck_assert_int_eq(state_is_consumed_in_order(rig.state, state_topic(rig.state, STR("T"))), _i);
     ck_assert(lock("G", "b", "T", 0, 1000));
     unlock("a", 0);
     ck_assert(!lock("G", "a", "T", 0, 1000));
+}
+END_TEST
+
+START_TEST(deleting_a_group_drops_the_locks_that_it_no_longer_holds)
+{
+    put_topic("T", 3, 3);
+    raise_level(LEVEL_IDENTITY - 1 + _i);
+    ck_assert(lock("G", "a", "T", 0, 1000) && lock("H", "a", "T", 0, 1000));
+    ck_assert(lock("G", "a", "T", 1, 100000) && lock("G", "a", "T", 2, 100000));
+    unlock("a", 2);
+    ck_assert_int_eq(delete_group("G", false), 0);
+    restart();
+    ck_assert_int_eq(state_was_ever_locked(rig.state, STR("T"), 0, STR("G")), !_i);
+    ck_assert(!state_was_ever_locked(rig.state, STR("T"), 2, STR("G")));
+    ck_assert(state_was_ever_locked(rig.state, STR("T"), 0, STR("H")));
+    ck_assert(!lock("G", "b", "T", 1, 100000));
 }
 END_TEST
 
@@ -133,16 +150,17 @@ START_TEST(expired_locks_make_room)
 }
 END_TEST
 
-START_TEST(released_locks_leave_half_of_the_table_free)
+START_TEST(released_locks_make_room_at_once)
 {
     raise_level(LEVEL_IDENTITY);
     struct limits few = *rig.state->limits;
     few.locks = 100;
     rig.state->limits = &few;
     put_topic("wide", 100, 100);
-    ck_assert_uint_eq(lock_many("g", 0, 100, 1000), 100);
+    ck_assert_uint_eq(lock_many("g", 0, 100, 10000), 100);
     (void)lock_many("g", 0, 100, 0);
-    ck_assert_uint_eq(lock_many("next", 0, 100, 1000), 50);
+    ck_assert_uint_eq(rig.state->lock_count, 50);
+    ck_assert_uint_eq(lock_many("next", 0, 100, 10000), 100);
 }
 END_TEST
 
@@ -213,7 +231,8 @@ int main(void)
     tcase_add_test(tc, a_lock_makes_room_only_when_it_has_expired);
     tcase_add_test(tc, a_lock_that_was_taken_after_a_sweep_is_swept_in_its_turn);
     tcase_add_loop_test(tc, a_released_lock_is_free_at_once_and_shows_that_order_matters, 0, 2);
-    tcase_add_test(tc, released_locks_leave_half_of_the_table_free);
+    tcase_add_loop_test(tc, deleting_a_group_drops_the_locks_that_it_no_longer_holds, 0, 2);
+    tcase_add_test(tc, released_locks_make_room_at_once);
     tcase_add_test(tc, any_queue_of_an_unlock_may_be_gone);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
