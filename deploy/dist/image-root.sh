@@ -48,7 +48,8 @@ add_shell() {
 
 add_data() {
     mkdir -p "$root"/{etc/ssl/certs,usr/share,usr/lib/ssl}
-    tar -C "$debian/usr/share" --exclude=right --exclude=posix --exclude=tzdata.zi --exclude='*.tab' -c zoneinfo | tar -C "$root/usr/share" -x
+    # Debian's zone files are larger, for readers older than the image's glibc.
+    PATH=$PATH:/usr/sbin zic -b slim -d "$root/usr/share/zoneinfo" "$debian/usr/share/zoneinfo/tzdata.zi"
     # An installed bundle may hold private authorities. An unpacked package has no bundle yet.
     local certificates=("$debian/etc/ssl/certs/ca-certificates.crt")
     [[ -e ${certificates[0]} ]] || certificates=("$debian"/usr/share/ca-certificates/mozilla/*.crt)
