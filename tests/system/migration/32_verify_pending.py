@@ -130,7 +130,13 @@ def both_go_on(sides):
         put_copy(store, sides.delayed)
         store.delay_offsets[18] = 2
 
+    def pop_the_last_retry(store):
+        store.put(REVIVE, pop_body(RETRY, so=2, n=1, it=5 * HOUR_MS), 1, {"TAGS": "ck"})
+        store.commit("g", RETRY, 0, 3)
+
     sides.verify(deliver, 0, "pending delays 2 1 1 1")
+    sides.verify(pop_the_last_retry, 0, "has added for POP retries: 1")
+    sides.verify(lambda s: s.commit("g", RETRY, 0, 3), 1, "P/0, offset 6: leased in LedgerMQ")
     for half, decision in zip(sides.halves, (COMMIT, ROLLBACK), strict=True):
         sides.client.call(END_TRANSACTION, {"producerGroup": "producers", "tranStateTableOffset": half.offset,
                                             "commitLogOffset": half.position, "commitOrRollback": decision})

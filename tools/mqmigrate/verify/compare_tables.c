@@ -254,6 +254,17 @@ static int check_beyond_queue(const struct comparison *c, const struct progress 
     return rc;
 }
 
+/* A waiting pop can take a retry after the offsets were copied, and nothing moves that offset in LedgerMQ, where
+ * retries are leases on their originals. compare_pop.c checks those leases. */
+static bool is_of_pop_retries(const struct pass *p, const struct progress *o)
+{
+    struct retry_owner owner = {0};
+    while (p->c->situation == SITUATION_COMMITTED && table_snapshot_next_owner(p->original, o->topic, &owner))
+        if (str_eq(owner.group, o->group))
+            return true;
+    return false;
+}
+
 static int compare_offset(const struct pass *p, struct progress o, struct err *err)
 {
     struct comparison *c = p->c;
@@ -275,7 +286,7 @@ static int compare_offset(const struct pass *p, struct progress o, struct err *e
     else if (o.copy < 0 &&
              !(table_snapshot_is_valid_topic(o.topic) && table_snapshot_is_valid_group(o.group)))
         verdict = TALLY_INVALID_NAMES;
-    else if (o.copy < 0 && o.original == 0 && may_be_from_revival(p, o.topic))
+    else if (o.copy < o.original && is_of_pop_retries(p, &o))
         verdict = TALLY_DEFINED_BY_REVIVAL;
     else if (o.copy < 0 || o.original < 0)
         comparison_differs(c, "offset of group %.*s in %.*s/%.*s: missing in %s", TEXT_OF(o.group),
