@@ -257,7 +257,13 @@ def master_has_just_started(root):
     assert Reader(master.address).queues()["T", 0][1] == 30 and not failures
 
 
+def master_has_stored_nothing(root):
+    master = Master(Store(root, FILE_BYTES))
+    assert master.begin() == -1 and Reader(master.address).read() == 0
+
+
 TESTS = (each_mode_resumes_and_reconnects, reports_never_exceed_acknowledgements, only_committed_records_are_read,
          another_log_is_noticed, damage_is_named, refusals, pages_of_a_changing_table, queues_and_timers, stale_minimum_offsets,
-         master_has_just_started, entries_fetched_beyond_the_commit_are_dropped, the_log_stands_in_for_rows, hidden_due_times)
+         master_has_just_started, entries_fetched_beyond_the_commit_are_dropped, the_log_stands_in_for_rows, hidden_due_times,
+         master_has_stored_nothing)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

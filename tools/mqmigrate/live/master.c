@@ -228,7 +228,8 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
                     m->address);
     struct runtime_info info;
     runtime_info_read(doc, &info);
-    const char *absent = info.log_begin < 0         ? "commitLogMinOffset"
+    bool has_begin = json_get(info.table, "commitLogMinOffset") != NULL; /* An empty log begins at -1. */
+    const char *absent = !has_begin                 ? "commitLogMinOffset"
                          : info.unindexed_bytes < 0 ? "dispatchBehindBytes"
                          : info.started_ms < 0      ? "bootTimestamp"
                                                     : NULL;
