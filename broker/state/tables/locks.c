@@ -148,7 +148,7 @@ static void apply_lock(struct state *s, const struct entry *e, const ProtobufCMe
             s->result.mask[i / 64] |= UINT64_C(1) << (i % 64);
 }
 
-/* A released lock makes the next sweep due at once. So that sweeps stay rare, a table over half full keeps none. */
+/* A released lock makes the next sweep due at once. So that sweeps stay rare, a table over half full adds none. */
 static void lock_release(struct state *s, struct topic_rec *t, struct lock *l)
 {
     if (s->level < LEVEL_IDENTITY || s->lock_count > s->limits->locks / 2 || s->clock_ms == 0) {
