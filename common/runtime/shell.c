@@ -55,6 +55,9 @@ static int spawn(const char *command, const posix_spawn_file_actions_t *files, p
     const char *arguments[] = {"sh", "-c", command, NULL};
     int error = posix_spawn(pid, "/bin/sh", files, &attributes, (char **)arguments, environ);
     posix_spawnattr_destroy(&attributes);
+    /* Under QEMU, posix_spawn() can return before the child has made its group. Once it has, this call is harmless. */
+    if (error == 0)
+        (void)setpgid(*pid, *pid);
     return error;
 }
 
