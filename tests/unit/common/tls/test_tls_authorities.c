@@ -54,6 +54,16 @@ int __wrap_stat(const char *path, struct stat *out)
     out->st_size = file_at(path) != EMPTY;
     return file_at(path) == MISSING ? -1 : 0;
 }
+
+/* The headers of older glibc, with which the release files are built, turn a call of stat() into this one. */
+#if defined __GLIBC__ && __GLIBC_MINOR__ < 33
+STAND_IN(__xstat);
+int __wrap___xstat(int version, const char *path, struct stat *out)
+{
+    (void)version;
+    return __wrap_stat(path, out);
+}
+#endif
 /* NOLINTEND(bugprone-reserved-identifier) */
 
 /* ---- the tests ---- */
