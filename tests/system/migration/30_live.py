@@ -259,11 +259,21 @@ def master_has_just_started(root):
 
 def master_has_stored_nothing(root):
     master = Master(Store(root, FILE_BYTES))
-    assert master.begin() == -1 and Reader(master.address).read() == 0
+    reader = Reader(master.address)
+    assert master.begin() == -1 and reader.read() == 0
+    master.store.put("T", b"the first")
+    assert reader.read_to(master.store.end) == fingerprints(master.store.records)
+
+
+def index_has_overtaken_the_log(root):
+    """RocketMQ reads the end of its log first, and then subtracts the position of its index."""
+    master = Master(filled(root, 60))
+    master.runtime["dispatchBehindBytes"] = -200
+    assert level_reader(master).queues()["T", 0][1] == 30
 
 
 TESTS = (each_mode_resumes_and_reconnects, reports_never_exceed_acknowledgements, only_committed_records_are_read,
          another_log_is_noticed, damage_is_named, refusals, pages_of_a_changing_table, queues_and_timers, stale_minimum_offsets,
          master_has_just_started, entries_fetched_beyond_the_commit_are_dropped, the_log_stands_in_for_rows, hidden_due_times,
-         master_has_stored_nothing)
+         master_has_stored_nothing, index_has_overtaken_the_log)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -228,11 +228,6 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
                     m->address);
     struct runtime_info info;
     runtime_info_read(doc, &info);
-    bool has_begin = json_get(info.table, "commitLogMinOffset") != NULL; /* An empty log begins at -1. */
-    const char *absent = !has_begin                 ? "commitLogMinOffset"
-                         : info.unindexed_bytes < 0 ? "dispatchBehindBytes"
-                         : info.started_ms < 0      ? "bootTimestamp"
-                                                    : NULL;
     *out = (struct master_log){
         .begin = (uint64_t)MAX(info.log_begin, 0),
         .end = (uint64_t)MAX(info.log_end, 0),
@@ -242,8 +237,11 @@ int master_log(struct master *m, struct master_log *out, struct err *err)
     };
     if (rc == 0 && info.log_end < (int64_t)out->begin)
         rc = err_set(err, ERR_MALFORMED, "%s reports no valid commitLogMaxOffset", m->address);
-    if (rc == 0 && absent)
-        rc = err_set(err, ERR_MALFORMED, "%s reports no %s", m->address, absent);
+    /* Negative values are valid: an empty log begins at -1, and the index can pass an end read before it. */
+    static const char *const needed[] = {"commitLogMinOffset", "dispatchBehindBytes", "bootTimestamp"};
+    for (size_t i = 0; rc == 0 && i < sizeof needed / sizeof *needed; i++)
+        if (!json_get(info.table, needed[i]))
+            rc = err_set(err, ERR_MALFORMED, "%s reports no %s", m->address, needed[i]);
     json_free(doc);
     if (rc == 0) {
         m->log_begin = out->begin;
