@@ -137,6 +137,7 @@ def both_go_on(sides):
     sides.verify(deliver, 0, "pending delays 2 1 1 1")
     sides.verify(pop_the_last_retry, 0, "has added for POP retries: 1")
     sides.verify(lambda s: s.commit("g", RETRY, 0, 3), 1, "P/0, offset 6: leased in LedgerMQ")
+    sides.verify(lambda s: s.commit("other", RETRY, 0, 3), 2, "Difference: group other", "other in %RETRY%g_P/0: missing")
     for half, decision in zip(sides.halves, (COMMIT, ROLLBACK), strict=True):
         sides.client.call(END_TRANSACTION, {"producerGroup": "producers", "tranStateTableOffset": half.offset,
                                             "commitLogOffset": half.position, "commitOrRollback": decision})
