@@ -191,6 +191,23 @@ int __wrap_stat(const char *path, struct stat *st)
     return result(p.fake ? fakedisk_stat(p.fake, p.path, st) : -ENOENT);
 }
 
+/* The headers of older glibc turn calls of stat() and fstat() into these. */
+#if defined __GLIBC__ && __GLIBC_MINOR__ < 33
+STAND_IN(__xstat);
+int __wrap___xstat(int version, const char *path, struct stat *st)
+{
+    (void)version;
+    return __wrap_stat(path, st);
+}
+
+STAND_IN(__fxstat);
+int __wrap___fxstat(int version, int fd, struct stat *st)
+{
+    (void)version;
+    return __wrap_fstat(fd, st);
+}
+#endif
+
 STAND_IN(access);
 int __wrap_access(const char *path, int mode)
 {
