@@ -1,4 +1,8 @@
-/* test_shell.c - a command can be ended through its process group as soon as it has been started. */
+/*
+ * test_shell.c - a command can be ended through its process group as soon as it has been started.
+ *
+ * The race shows only under QEMU (make check-arm64-unit), where posix_spawn() does not wait for the child.
+ */
 #include <check.h>
 #include <signal.h>
 #include <sys/wait.h>
