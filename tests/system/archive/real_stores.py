@@ -117,8 +117,9 @@ def seaweedfs(root):
 
 
 def rclone(root):
+    """Concurrent puts and deletes in one folder make it hide objects, so the manual offers it only for trials."""
     with s3_servers.rclone(root) as server:
-        check_bucket(root, server, has_region=False)
+        check_bucket(root, server, has_region=False, churn=False)
         round_trip(root, server)
 
 

@@ -112,10 +112,10 @@ def check_operations(store, churn=True, keeps_folders=False):
     assert store.call("list", "a/") in ([], [("b/", 0)] if keeps_folders else [])
 
 
-def check_bucket(root, server, has_region=True, keeps_folders=False):
+def check_bucket(root, server, has_region=True, keeps_folders=False, churn=True):
     url, env = f"s3://{server.bucket}/some/prefix", server.env()
     with Store(root, url, env) as store:
-        check_operations(store, keeps_folders=keeps_folders)
+        check_operations(store, churn, keeps_folders)
     with Store(root, "s3://missing", env) as store:
         fails("INVALID", "the bucket missing does not exist", store.get, "x")
     if has_region:
