@@ -33,6 +33,12 @@ def group_on(root, disks, **settings):
     return group
 
 
+def await_followers(group):
+    """A follower that lags when the shared disk gets full has no room to catch up, which fuller_follower tests."""
+    end = max(at(r, "persisted") for r in group.replicas)
+    until(lambda: all(at(r, "persisted") >= end for r in group.replicas), "the followers catch up")
+
+
 def send_until_refused(group, topic, queue, acked):
     """Numbered messages to one queue until there is a refusal, which is returned."""
     client = group.leader().client()
@@ -44,6 +50,8 @@ def send_until_refused(group, topic, queue, acked):
             client.close()
             return refused
         acked.append(body)
+        if len(acked) % 10 == 0:
+            await_followers(group)
 
 
 def fill_with_messages(group, topic):
@@ -63,6 +71,7 @@ def fill_with_messages(group, topic):
         for word in ("disk is full", os.path.basename(group.leader().dir), "MiB free", "messages are taken from"):
             assert word in refused.remark, refused
     assert sum(map(len, acked)) > 100, acked
+    await_followers(group)
     return acked
 
 
