@@ -10,12 +10,12 @@ import urllib.request
 from contextlib import closing, suppress
 from pathlib import Path
 
-from brokers import PROCESSES, STEADY, TOP, WAIT_S, Refused, Replica, until
+from brokers import PROCESSES, STEADY, TOP, WAIT_S, Client, Refused, Replica, until
 
 sys.path.insert(0, f"{TOP}/tests/chaos")
 from chaos_machines import HOSTS, Net, own_network
 
-GROUP, ROUTE = "broker-s", 105
+GROUP, ROUTE, CLUSTER_INFO = "broker-s", 105, 106
 RUNBOOK = Path(TOP, "docs/operate/sites.md")
 WEB = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -97,6 +97,12 @@ class Site:
         self.nameserver.wait()
         self.nameserver = None
 
+    def nameserver_lists(self, replicas):
+        with suppress(OSError), closing(Client(self.namesrv_port, host=self.host)) as client:
+            listed = client.call(CLUSTER_INFO)[1].decode()
+            return all(f'"{r.host}:{r.port}"' in listed for r in replicas)
+        return False
+
     def leader(self):
         return next((r for r in self.replicas if r.process and r.says("serving")), None)
 
@@ -121,6 +127,8 @@ class Sites:
             site.start()
         for replica in self.east.replicas:
             until(replica.ready, f"{replica.name} is ready")
+        for site in self.east, self.west:  # A nameserver may have missed the replicas' first attempt to register.
+            until(lambda s=site: s.nameserver_lists(self.east.replicas), f"the {site.name}'s nameserver knows the group")
         for replica in self.west.replicas:
             self.follow("Add a standby", {"RaftNode00": GROUP, "n3-198.51.100.10:40911": replica.peer})
         self.settle(self.east)
