@@ -19,7 +19,7 @@ class Consumer:
 
     def __init__(self, cluster, via, group, name, model, known_to=None):
         self.clients, self.group = {broker: cluster.at(broker) for broker in known_to or cluster.groups}, group
-        self.client = self.clients[via]
+        self.client, self.answers = self.clients[via], []
         member = {"groupName": group, "consumeType": "CONSUME_PASSIVELY", "messageModel": model,
                   "subscriptionDataSet": [{"topic": "T", "subString": "*"}]}
         for client in self.clients.values():
@@ -30,7 +30,9 @@ class Consumer:
         for _ in range(20):
             try:
                 fields, data = self.client.pull("T", 0, offset, group=self.group)
+                self.answers.append((offset, 0, fields))
             except Refused as refused:
+                self.answers.append((offset, refused.code, refused.remark, refused.fields))
                 assert refused.code in (NOTHING_NEW, PULL_AGAIN, OFFSET_MOVED), refused
                 if refused.code == NOTHING_NEW:
                     return found
@@ -111,8 +113,10 @@ def the_queue_moves_on(root):
     for via in "abc":
         until(lambda via=via: code_of(cluster.at(via).committed) == 0, "the groups reach each other")
     for via, offset, name in cases:
-        assert Consumer(cluster, via, name, name, "CLUSTERING").read_from(offset) == [*NEW[2:], b"last"], (via, offset)
-        assert Consumer(cluster, via, "all", name, "BROADCASTING").read_from(offset) == [*NEW, b"last"], (via, offset)
+        for group, model, wanted in (name, "CLUSTERING", NEW[2:]), ("all", "BROADCASTING", NEW):
+            consumer = Consumer(cluster, via, group, name, model)
+            found = consumer.read_from(offset)
+            assert found == [*wanted, b"last"], (via, model, found, consumer.answers, [cluster.chain(x) for x in "abc"])
 
 
 def later_pieces_do_not_need_the_restored_group(root):
