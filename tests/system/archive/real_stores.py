@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Real servers as the store. All four pass its operations, a cold read and a restore. MinIO and Garage also hold a backlog
+"""Real servers as the store. All four pass its single operations, a cold read and a restore, and all but rclone
+pass concurrent puts and deletes. MinIO and Garage also hold a backlog
 of ten times the disk, which RocketMQ's Java consumers read while leaders are killed. It needs root, micromamba, a JDK and
 Maven, so `make check` does not run it. `real_stores.py fetch` only downloads, which cannot be done in a network namespace."""
 
