@@ -320,7 +320,7 @@ struct cluster *cluster_new(const struct front *f, struct route_lookup *route_lo
     c->peers = peers_new(f, route_lookup, &c->contact);
     c->topic_sync = topic_sync_new(f, c->peers, &c->contact);
     c->counter = difference_counter_new(f);
-    c->chooser = id_chooser_new(f, route_lookup, c->peers);
+    c->chooser = id_chooser_new(f, c->peers);
     c->changes.first = c->changes.cursor = rng_entropy() >> 1;
     c->has_searched = nameservers->data[0] == '\0';
     c->nameserver_due_ms = c->has_searched ? 0 : now_ms(c) + NAMESERVER_MS;

@@ -1,4 +1,9 @@
-/* id_chooser.c - asks a nameserver for the cluster's running and absent groups, and then proposes a random id. */
+/*
+ * id_chooser.c - asks the nameservers for the cluster's running and absent groups, and then proposes a random id.
+ *
+ * Every live nameserver is asked, and must list this group. So of two groups that share one, the later sees the
+ * earlier, in whatever order they and the nameservers start.
+ */
 #include "broker/cluster/catalogue/id_chooser.h"
 
 #include "broker/cluster/catalogue/identity.h"
@@ -11,6 +16,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"
+#include "common/net/addr.h"
 #include "common/protocol/codes.h"
 
 #define ABSENT_NODES_MAX 100000u
@@ -20,6 +26,8 @@ struct id_chooser {
     struct route_lookup *route_lookup;
     const struct peers *peers;
     struct links *links; /* for the list of groups, which a group without a catalogue needs too */
+    struct addresses nameservers;
+    uint32_t answered; /* of those */
     bool is_busy, lacks_answer;
 };
 
@@ -49,6 +57,8 @@ static bool is_member(const struct front *f, struct str name)
            (membership_is_started(f) && catalogue_member(state_catalogue(f->state), name));
 }
 
+static void ask_next(struct id_chooser *c);
+
 /* RocketMQ's nameservers refuse the question, or leave it unanswered. */
 static void on_absent(void *arg, int err, const struct remoting_cmd *response)
 {
@@ -59,25 +69,36 @@ static void on_absent(void *arg, int err, const struct remoting_cmd *response)
         for (const struct json *group = json_root(doc)->first; group; group = group->next)
             c->lacks_answer |= !is_member(c->f, json_get_str(group, "brokerName"));
     json_free(doc);
-    choose(c);
+    if (++c->answered < c->nameservers.count && !c->lacks_answer)
+        ask_next(c);
+    else
+        choose(c);
 }
 
 static void check_listed(void *arg, const char *name)
 {
     struct id_chooser *c = arg;
     const struct peer_status *peer = peers_status(c->peers, name);
-    c->lacks_answer |= !(peer && peer->has_answered) && !is_member(c->f, str_of(name));
+    bool was_pulled = peer && peer->has_answered && peer->failure.code != ERR_NO_ROUTE;
+    c->lacks_answer |= !was_pulled && !is_member(c->f, str_of(name));
 }
 
 static void on_list(void *arg, bool is_fresh)
 {
     struct id_chooser *c = arg;
-    c->lacks_answer = !is_fresh;
+    c->lacks_answer =
+        !is_fresh || (c->nameservers.count > 0 && !links_is_listed(c->links, c->f->settings->broker_name));
     links_visit_cluster(c->links, check_listed, c);
     if (c->lacks_answer || c->f->stopped)
         c->is_busy = false;
     else
         route_lookup_absent(c->route_lookup, on_absent, c);
+}
+
+static void ask_next(struct id_chooser *c)
+{
+    route_lookup_pin(c->route_lookup, c->nameservers.count > 0 ? c->nameservers.at[c->answered] : NULL);
+    links_refresh(c->links, 0, on_list, c);
 }
 
 static bool has_nameservers(const struct front *f)
@@ -91,7 +112,11 @@ static bool has_nameservers(const struct front *f)
 void id_chooser_look(struct id_chooser *c, bool has_searched)
 {
     const struct front *f = c->f;
-    if (c->is_busy || !can_propose(f))
+    if (c->is_busy)
+        return;
+    if (!can_propose(f) || identity_id(f) != 0)
+        route_lookup_stop(c->route_lookup);
+    if (!can_propose(f))
         return;
     if (identity_follows_setting(f)) {
         c->is_busy = true;
@@ -106,28 +131,31 @@ void id_chooser_look(struct id_chooser *c, bool has_searched)
         choose(c);
     } else if (front_nameserver(f) || membership_is_started(f)) { /* A broker may answer instead. */
         c->is_busy = true;
-        links_refresh(c->links, 0, on_list, c);
+        c->answered = 0;
+        f->raise(f, &(struct front_event){EVENT_LIVE_NAMESERVERS, .nameservers = &c->nameservers});
+        ask_next(c);
     }
 }
 
-struct id_chooser *id_chooser_new(const struct front *f, struct route_lookup *route_lookup,
-                                  const struct peers *peers)
+struct id_chooser *id_chooser_new(const struct front *f, const struct peers *peers)
 {
     struct id_chooser *c = mem_new(1, sizeof *c);
-    *c = (struct id_chooser){.f = f,
-                             .route_lookup = route_lookup,
-                             .peers = peers,
-                             .links = links_new(f, route_lookup, LINKS_TO_ANY)};
+    c->f = f;
+    c->route_lookup = route_lookup_new(f);
+    c->peers = peers;
+    c->links = links_new(f, c->route_lookup, LINKS_TO_ANY);
     return c;
 }
 
 void id_chooser_stop(struct id_chooser *c)
 {
     links_stop(c->links);
+    route_lookup_stop(c->route_lookup);
 }
 
 void id_chooser_free(struct id_chooser *c)
 {
     links_free(c->links);
+    route_lookup_free(c->route_lookup);
     free(c);
 }

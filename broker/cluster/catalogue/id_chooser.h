@@ -10,12 +10,9 @@
 
 #include "broker/cluster/catalogue/peers.h"
 
-struct route_lookup;
-
-struct id_chooser *id_chooser_new(const struct front *f, struct route_lookup *route_lookup,
-                                  const struct peers *peers);
+struct id_chooser *id_chooser_new(const struct front *f, const struct peers *peers);
 void id_chooser_stop(struct id_chooser *c);
-/* The front's route lookups must have ended. */
+/* Call it after id_chooser_stop. */
 void id_chooser_free(struct id_chooser *c);
 /* Call this regularly, and after each round of the exchange. `has_searched` says that a round has ended. */
 void id_chooser_look(struct id_chooser *c, bool has_searched);

@@ -8,6 +8,7 @@
 #include "common/rpc/dispatch.h"
 #include "dledger/core/types.h"
 
+struct addresses;
 struct dl_entry;
 struct json;
 struct jw;
@@ -63,6 +64,7 @@ enum event_kind {
     EVENT_IS_UNREGISTERED, /* See registrar_is_unknown. */
     EVENT_AWAIT_REGISTRATION, /* Will it make the call in `wait`? */
     EVENT_SILENT_NAMESERVERS, /* It calls `silent` for each. */
+    EVENT_LIVE_NAMESERVERS,   /* It fills `nameservers`. See registrar_list_live. */
     EVENT_NAMESERVER,         /* It sets `text`. */
     EVENT_WHY_NOT_READY,      /* It sets `text`. */
     EVENT_REPLICA_ADDRESS,    /* It sets replica.address. */
@@ -116,6 +118,7 @@ struct front_event {
             void (*visit)(void *ctx, const char *address);
             void *ctx;
         } silent;
+        struct addresses *nameservers;
         const char *text;
         struct {
             dl_peer_t id;

@@ -12,6 +12,7 @@
 struct route_lookup {
     const struct front *f;
     struct caller *caller; /* It is NULL until the first lookup. */
+    const char *pinned;    /* or NULL */
     struct timer watch;
 };
 
@@ -23,17 +24,17 @@ static void disconnect(struct route_lookup *lookup)
         caller_free(caller);
 }
 
-static const char *source_address(const struct front *f)
+static const char *source_address(const struct route_lookup *lookup)
 {
-    const char *nameserver = front_nameserver(f);
-    return nameserver ? nameserver : f->address;
+    const char *nameserver = lookup->pinned ? lookup->pinned : front_nameserver(lookup->f);
+    return nameserver ? nameserver : lookup->f->address;
 }
 
 /* A nameserver that has left the list keeps no connection. No lookup is open by now. */
 static void on_watch(void *arg)
 {
     struct route_lookup *lookup = arg;
-    if (lookup->caller && strcmp(caller_address(lookup->caller), source_address(lookup->f)) == 0)
+    if (lookup->caller && strcmp(caller_address(lookup->caller), source_address(lookup)) == 0)
         timer_start(&lookup->watch, WATCH_MS);
     else
         disconnect(lookup);
@@ -43,7 +44,7 @@ static void on_watch(void *arg)
 static bool connect_to_source(struct route_lookup *lookup)
 {
     const struct front *f = lookup->f;
-    const char *address = source_address(f);
+    const char *address = source_address(lookup);
     if (lookup->caller && strcmp(caller_address(lookup->caller), address) == 0)
         return true;
     char host[ADDR_HOST_MAX];
@@ -64,6 +65,11 @@ static void ask(struct route_lookup *lookup, struct remoting_out *out, caller_fn
     timer_start(&lookup->watch, LOOKUP_MS);
     cluster_key_seal(lookup->f->cluster_key, out, STR(""));
     caller_send(lookup->caller, out, NULL, 0, LOOKUP_MS, done, arg);
+}
+
+void route_lookup_pin(struct route_lookup *lookup, const char *address)
+{
+    lookup->pinned = address;
 }
 
 void route_lookup_start(struct route_lookup *lookup, struct str topic, caller_fn done, void *arg)

@@ -11,10 +11,12 @@
 #include "common/rpc/caller.h"
 
 struct route_lookup *route_lookup_new(const struct front *f);
-/* Ends the open lookups with ERR_CLOSED. NULL is allowed. */
+/* Closes the connection, and ends the open lookups with ERR_CLOSED. */
 void route_lookup_stop(struct route_lookup *lookup);
 /* Call it after route_lookup_stop. */
 void route_lookup_free(struct route_lookup *lookup);
+/* From now on, only this nameserver is asked. The address is kept, not copied. NULL restores the usual choice. */
+void route_lookup_pin(struct route_lookup *lookup, const char *address);
 /* Calls `done` once with the response to GET_ROUTEINFO_BY_TOPIC, possibly before this returns. */
 void route_lookup_start(struct route_lookup *lookup, struct str topic, caller_fn done, void *arg);
 

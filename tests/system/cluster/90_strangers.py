@@ -5,6 +5,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -176,6 +177,21 @@ def groups_agree_after_a_late_nameserver(root):
         assert status(replica)["clusterId"] == ""
     cluster.start_nameserver(root)
     id_of(*replicas_of(cluster))
+
+
+def groups_agree_while_a_nameserver_knows_only_one(root):
+    """The first nameserver of the list starts late, and b reaches it before a does."""
+    cluster = Cluster(root, running="-")
+    a, b = replicas_of(cluster)
+    launch(a, f"{OTHER};{NAMESRV}").client().put("T", b"x")
+    first = id_of(a)
+    a.process.send_signal(signal.SIGSTOP)
+    start_other_nameserver(root)
+    until(lambda: "nameserver started" in Path(root, "other-namesrv.log").read_text(), "it listens")
+    launch(b, f"{OTHER};{NAMESRV}").client().put("T", b"x")
+    assert status(b)["clusterId"] == ""
+    a.process.send_signal(signal.SIGCONT)
+    assert id_of(a, b) == first
 
 
 def a_group_inherits_an_admin_who_is_created_after_they_have_met(root):
@@ -620,7 +636,7 @@ def a_profile_refuses_another_cluster(root):
 
 
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
-         a_group_inherits_an_admin_who_is_created_after_they_have_met,
+         groups_agree_while_a_nameserver_knows_only_one, a_group_inherits_an_admin_who_is_created_after_they_have_met,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
          an_empty_namesake_never_gets_the_name, a_namesake_under_another_cluster_name_never_gets_the_name,
          a_join_without_the_clusters_nameservers_is_not_done,
