@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from functools import partial
 from pathlib import Path
 from unittest import mock
 
@@ -103,10 +104,15 @@ def mqinit_folder(root):
             file.write_text(file.read_text().replace(installed, str(etc)).replace("/var/lib/ledgermq", root))
         servers = [start("mqnamesrv", etc / "tls/namesrv-127.0.0.1/closed.conf", kvConfigPath=f"{root}/kv.json")]
         user = ShellUser(root, LEDGERMQ_PROFILE=f"{root}/mq/admin")
+
+        def admits_profile(group):
+            assert all(server.poll() is None for server in servers), Path(root, "mqbroker.log").read_text()[-400:]
+            line = f"mqadmin clusterList | grep {group} && mqadmin listUser -c RaftCluster; echo $?"
+            return user.run(["sh", "-c", line]).stdout.split()[-1] == "0"
+
         for group in groups:
             servers.append(start("mqbroker", etc / f"{group}.conf"))
-            listed = f"mqadmin clusterList | grep {group} && mqadmin listUser -c RaftCluster; echo $?"
-            until(lambda line=listed: user.run(["sh", "-c", line]).stdout.split()[-1] == "0", f"{group} admits the profile")
+            until(partial(admits_profile, group), f"{group} admits the profile")
         return user, servers
 
     mqinit("cluster", "mq", "127.0.0.1")
