@@ -6,6 +6,7 @@
 
 #include "broker/cluster/catalogue/membership.h"
 #include "broker/pipeline/config/settings.h"
+#include "broker/pipeline/request/gate.h"
 #include "common/base/cut.h"
 #include "common/base/rng.h"
 #include "common/protocol/codes.h"
@@ -62,7 +63,11 @@ void identity_propose(const struct front *f, uint64_t id, uint64_t chosen_ms, ui
     m.dropped_shards = dropped_shards;
     m.nonce = (uint32_t)rng_entropy();
     m.is_new = membership_is_new(f);
-    propose_command(f->proposals, CMD_CLUSTER_ID_PUT, &m.base, done, arg);
+    /* No group may fetch records under an id that this one is giving up, or the two could swap their ids for good. */
+    if (m.replaces != 0)
+        gate_propose_paused(f->gate, CMD_CLUSTER_ID_PUT, &m.base, done, arg);
+    else
+        propose_command(f->proposals, CMD_CLUSTER_ID_PUT, &m.base, done, arg);
 }
 
 /* ---- the catalogue's exchange ---- */

@@ -38,12 +38,6 @@ struct question {
     uint32_t index;
 };
 
-struct paused_proposal {
-    const struct front *f;
-    proposed_fn done;
-    void *ctx;
-};
-
 /* ---- shared with sync.c and update.c ---- */
 
 int64_t exchange_kept_minutes(const struct front *f, const struct topic *t)
@@ -79,23 +73,13 @@ int exchange_find_obstacle(struct statics *statics, struct str topic, struct err
     return 0;
 }
 
-static void on_proposed(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
-{
-    struct paused_proposal *p = ctx;
-    gate_pause(p->f->gate, false);
-    p->done(p->ctx, err, e, r);
-    free(p);
-}
-
 void exchange_propose(const struct front *f, Ledgermq__Command__StaticPut *put,
                       const struct static_mapping *mapping, proposed_fn done, void *ctx)
 {
-    struct paused_proposal p = {f, done, ctx};
     struct buf *text = static_mapping_text(mapping);
     ProtobufCBinaryData before = put->mapping;
     put->mapping = (ProtobufCBinaryData){text->len, text->data};
-    gate_pause(f->gate, true);
-    propose_command(f->proposals, CMD_STATIC_PUT, &put->base, on_proposed, mem_copy(&p, sizeof p));
+    gate_propose_paused(f->gate, CMD_STATIC_PUT, &put->base, done, ctx);
     put->mapping = before;
     buf_unref(text);
 }

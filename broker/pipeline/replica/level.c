@@ -24,13 +24,6 @@ static void on_proposed(void *ctx, int err, const struct dl_entry *e, const stru
                        err_text(err));
 }
 
-static void on_raised(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
-{
-    const struct front *f = ctx;
-    gate_pause(f->gate, false);
-    on_proposed(NULL, err, e, r);
-}
-
 static void look_at_window(struct front *f)
 {
     Ledgermq__Command__RepeatsWindow m = LEDGERMQ__COMMAND__REPEATS_WINDOW__INIT;
@@ -62,8 +55,7 @@ void level_raise(struct front *f)
         return;
     Ledgermq__Command__Level m = LEDGERMQ__COMMAND__LEVEL__INIT;
     m.level = level;
-    gate_pause(f->gate, true);
-    propose_command(f->proposals, CMD_LEVEL, &m.base, on_raised, f);
+    gate_propose_paused(f->gate, CMD_LEVEL, &m.base, on_proposed, NULL);
 }
 
 void level_look(struct front *f)

@@ -1,5 +1,6 @@
 /* gate_propose.c - what this replica, the leader, puts into its log for a request, and what comes of it. */
 #include "broker/pipeline/request/gate_private.h"
+#include "common/base/mem.h"
 #include "common/protocol/codes.h"
 
 /* Too much waits for commit already (proposalsMaxBytes). Then the request waits as well, as the oldest of all, and is
@@ -143,4 +144,25 @@ void gate_propose_command(const struct request *req, uint32_t kind, ProtobufCMes
 {
     struct pending *p = req->kept;
     gate_propose(req, kind, propose_pack(p->gate->opts.proposals, m), gate_reply_result);
+}
+
+struct paused_proposal {
+    struct gate *gate;
+    proposed_fn done;
+    void *ctx;
+};
+
+static void end_pause(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
+{
+    struct paused_proposal *p = ctx;
+    gate_pause(p->gate, false);
+    p->done(p->ctx, err, e, r);
+    free(p);
+}
+
+void gate_propose_paused(struct gate *g, uint32_t kind, ProtobufCMessage *m, proposed_fn done, void *ctx)
+{
+    struct paused_proposal p = {g, done, ctx};
+    gate_pause(g, true);
+    propose_command(g->opts.proposals, kind, m, end_pause, mem_copy(&p, sizeof p));
 }
