@@ -19,14 +19,16 @@ class Consumer:
 
     def __init__(self, cluster, via, group, name, model, known_to=None):
         self.clients, self.group = {broker: cluster.at(broker) for broker in known_to or cluster.groups}, group
-        self.client, self.answers = self.clients[via], []
+        self.client, self.answers, self.model = self.clients[via], [], model
         member = {"groupName": group, "consumeType": "CONSUME_PASSIVELY", "messageModel": model,
                   "subscriptionDataSet": [{"topic": "T", "subString": "*"}]}
         for client in self.clients.values():
             client.call(HEARTBEAT, body=json.dumps({"clientID": name, "consumerDataSet": [member]}).encode())
 
     def read_from(self, offset):
-        found = []
+        """A group that is still learning who reads a young topic sends a new broadcasting member to the first message.
+        That one must come then, and is left out of the result."""
+        found, repeated = [], []
         for _ in range(20):
             try:
                 fields, data = self.client.pull("T", 0, offset, group=self.group)
@@ -35,7 +37,10 @@ class Consumer:
                 self.answers.append((offset, refused.code, refused.remark, refused.fields))
                 assert refused.code in (NOTHING_NEW, PULL_AGAIN, OFFSET_MOVED), refused
                 if refused.code == NOTHING_NEW:
-                    return found
+                    assert found[:len(repeated)] == repeated, found
+                    return found[len(repeated):]
+                if (self.model, refused.remark, refused.fields["nextBeginOffset"]) == ("BROADCASTING", "OFFSET_RESET", "0"):
+                    repeated = [b"old"]
                 fields, data = refused.fields, b""
             found += [message["body"] for message in messages(data)]
             offset = int(fields["nextBeginOffset"])
