@@ -1,8 +1,8 @@
 /*
  * id_chooser.c - asks the nameservers for the cluster's running and absent groups, and then proposes a random id.
  *
- * Every live nameserver is asked, and must list this group. So of two groups that share one, the later sees the
- * earlier, in whatever order they and the nameservers start.
+ * A nameserver that has just started may not list every group yet. So all are asked, and each that answers must list
+ * this group. Of two groups that begin to ask, the later then sees the earlier.
  */
 #include "broker/cluster/catalogue/id_chooser.h"
 
@@ -20,14 +20,17 @@
 #include "common/protocol/codes.h"
 
 #define ABSENT_NODES_MAX 100000u
+/* After this time only the usual nameserver is asked. The exchange cannot reach a group that only another one lists. */
+#define ASK_ALL_MS 30000u
 
 struct id_chooser {
     const struct front *f;
     struct route_lookup *route_lookup;
     const struct peers *peers;
-    struct links *links; /* for the list of groups, which a group without a catalogue needs too */
-    struct addresses nameservers;
-    uint32_t answered; /* of those */
+    struct links *links;          /* for the list of groups, which a group without a catalogue needs too */
+    struct addresses nameservers; /* of this attempt; none stands for the usual one */
+    uint32_t asked, answered;     /* of those */
+    uint64_t ask_all_until_ms;    /* 0 until a nameserver knows this group */
     bool is_busy, lacks_answer;
 };
 
@@ -59,6 +62,16 @@ static bool is_member(const struct front *f, struct str name)
 
 static void ask_next(struct id_chooser *c);
 
+static void end_nameserver(struct id_chooser *c)
+{
+    if (++c->asked < c->nameservers.count && !c->lacks_answer && !c->f->stopped) {
+        ask_next(c);
+        return;
+    }
+    c->lacks_answer |= c->answered == 0;
+    choose(c);
+}
+
 /* RocketMQ's nameservers refuse the question, or leave it unanswered. */
 static void on_absent(void *arg, int err, const struct remoting_cmd *response)
 {
@@ -69,10 +82,7 @@ static void on_absent(void *arg, int err, const struct remoting_cmd *response)
         for (const struct json *group = json_root(doc)->first; group; group = group->next)
             c->lacks_answer |= !is_member(c->f, json_get_str(group, "brokerName"));
     json_free(doc);
-    if (++c->answered < c->nameservers.count && !c->lacks_answer)
-        ask_next(c);
-    else
-        choose(c);
+    end_nameserver(c);
 }
 
 static void check_listed(void *arg, const char *name)
@@ -86,19 +96,34 @@ static void check_listed(void *arg, const char *name)
 static void on_list(void *arg, bool is_fresh)
 {
     struct id_chooser *c = arg;
-    c->lacks_answer =
-        !is_fresh || (c->nameservers.count > 0 && !links_is_listed(c->links, c->f->settings->broker_name));
-    links_visit_cluster(c->links, check_listed, c);
-    if (c->lacks_answer || c->f->stopped)
-        c->is_busy = false;
-    else
+    if (is_fresh) {
+        c->answered++;
+        c->lacks_answer = c->nameservers.count > 0 && !links_is_listed(c->links, c->f->settings->broker_name);
+        links_visit_cluster(c->links, check_listed, c);
+    }
+    if (is_fresh && !c->lacks_answer)
         route_lookup_absent(c->route_lookup, on_absent, c);
+    else
+        end_nameserver(c);
 }
 
 static void ask_next(struct id_chooser *c)
 {
-    route_lookup_pin(c->route_lookup, c->nameservers.count > 0 ? c->nameservers.at[c->answered] : NULL);
+    route_lookup_pin(c->route_lookup, c->nameservers.count > 0 ? c->nameservers.at[c->asked] : NULL);
     links_refresh(c->links, 0, on_list, c);
+}
+
+static void begin_attempt(struct id_chooser *c)
+{
+    const struct front *f = c->f;
+    uint64_t now_ms = loop_now_ms(f->loop);
+    c->is_busy = true;
+    c->asked = c->answered = c->nameservers.count = 0;
+    if (front_nameserver(f) && c->ask_all_until_ms == 0)
+        c->ask_all_until_ms = now_ms + ASK_ALL_MS;
+    if (front_nameserver(f) && now_ms < c->ask_all_until_ms)
+        f->raise(f, &(struct front_event){EVENT_ALL_NAMESERVERS, .nameservers = &c->nameservers});
+    ask_next(c);
 }
 
 static bool has_nameservers(const struct front *f)
@@ -130,10 +155,7 @@ void id_chooser_look(struct id_chooser *c, bool has_searched)
     if (relation_predates_ids(&own) || !has_nameservers(f)) {
         choose(c);
     } else if (front_nameserver(f) || membership_is_started(f)) { /* A broker may answer instead. */
-        c->is_busy = true;
-        c->answered = 0;
-        f->raise(f, &(struct front_event){EVENT_LIVE_NAMESERVERS, .nameservers = &c->nameservers});
-        ask_next(c);
+        begin_attempt(c);
     }
 }
 

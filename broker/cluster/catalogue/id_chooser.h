@@ -2,7 +2,7 @@
  * id_chooser.h - records the cluster's id on a leader that no other group has given one.
  *
  * Members agree on one id later, but a group would become a stranger to a cluster that it has not met yet. So it waits
- * until every other group that a nameserver knows is a member or has answered. An upgraded member does not wait.
+ * until every other group that a nameserver knows is a member or has been pulled. An upgraded member does not wait.
  * Loop thread.
  */
 #ifndef BROKER_CLUSTER_ID_CHOOSER_H

@@ -75,8 +75,8 @@ bool registrar_has_alarm(const struct registrar *r);
 /* Visits the nameservers that have owed an answer for REGISTER_SILENT_MS. */
 void registrar_visit_silent(const struct registrar *r, void (*visit)(void *ctx, const char *address),
                             void *ctx);
-/* Lists the nameservers that know this broker or may soon: those that neither refuse it nor are silent. */
-void registrar_list_live(const struct registrar *r, struct addresses *out);
+/* Lists the nameservers, also silent ones, but not those that refuse this broker. */
+void registrar_list_all(const struct registrar *r, struct addresses *out);
 /* See namesrv_list_trouble. */
 int registrar_list_trouble(const struct registrar *r, struct err *err);
 /* No nameserver knows this broker, and not because they are down: they refuse it, or it has only just started. */

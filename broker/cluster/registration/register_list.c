@@ -190,12 +190,12 @@ void registrar_visit_silent(const struct registrar *r, void (*visit)(void *ctx, 
             visit(ctx, r->servers[i]->address);
 }
 
-void registrar_list_live(const struct registrar *r, struct addresses *out)
+void registrar_list_all(const struct registrar *r, struct addresses *out)
 {
     out->count = 0;
     for (uint32_t i = 0; i < r->count; i++) {
         const struct nameserver *ns = r->servers[i];
-        if (!ns->is_broker && !ns->refuses && !is_silent(ns))
+        if (!ns->is_broker && !ns->refuses)
             ENSURE(str_copy(str_of(ns->address), out->at[out->count++], ADDRESSES_TEXT_MAX));
     }
 }

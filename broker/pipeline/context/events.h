@@ -64,7 +64,7 @@ enum event_kind {
     EVENT_IS_UNREGISTERED, /* See registrar_is_unknown. */
     EVENT_AWAIT_REGISTRATION, /* Will it make the call in `wait`? */
     EVENT_SILENT_NAMESERVERS, /* It calls `silent` for each. */
-    EVENT_LIVE_NAMESERVERS,   /* It fills `nameservers`. See registrar_list_live. */
+    EVENT_ALL_NAMESERVERS,    /* It fills `nameservers`. See registrar_list_all. */
     EVENT_NAMESERVER,         /* It sets `text`. */
     EVENT_WHY_NOT_READY,      /* It sets `text`. */
     EVENT_REPLICA_ADDRESS,    /* It sets replica.address. */

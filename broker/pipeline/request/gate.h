@@ -130,7 +130,7 @@ bool gate_can_write(const struct gate *g);
  * nest. */
 void gate_pause(struct gate *g, bool paused);
 bool gate_is_paused(const struct gate *g);
-/* Like propose_command, but the gate is paused until just before `done` is called. */
+/* Like propose_command, but the gate is paused until just before `done`, which is not NULL, is called. */
 void gate_propose_paused(struct gate *g, uint32_t kind, ProtobufCMessage *m, proposed_fn done, void *ctx);
 /* Until this time of the loop, the group has missed no change of the cluster's catalogue. With 0 it is catching up, and
  * requests wait as if the gate were paused. */

@@ -22,6 +22,7 @@ from static_topics import Cluster
 
 STATUS, JOIN, ROUTE, CLUSTER_INFO, TOPIC_CONFIG, OFFSET_PUT, READERS = 30122, 30126, 105, 106, 351, 15, 300
 KV_PUT = 100
+ASK_ALL_S = 30
 OTHER_PORT, OTHER_HTTP = NAMESRV_PORT + 1, NAMESRV_PORT + 2
 OTHER = f"127.0.0.1:{OTHER_PORT}"
 ID = "00c0ffee00c0ffee"
@@ -185,13 +186,26 @@ def groups_agree_while_a_nameserver_knows_only_one(root):
     a, b = replicas_of(cluster)
     launch(a, f"{OTHER};{NAMESRV}").client().put("T", b"x")
     first = id_of(a)
-    a.process.send_signal(signal.SIGSTOP)
+    brokers.freeze(a.process)
     start_other_nameserver(root)
     until(lambda: "nameserver started" in Path(root, "other-namesrv.log").read_text(), "it listens")
     launch(b, f"{OTHER};{NAMESRV}").client().put("T", b"x")
     assert status(b)["clusterId"] == ""
     a.process.send_signal(signal.SIGCONT)
     assert id_of(a, b) == first
+
+
+@long_case
+def a_group_that_only_the_second_nameserver_lists_does_not_block_the_id(root):
+    """Group a hangs, so it does not call b. The exchange takes addresses only from the first nameserver."""
+    cluster = Cluster(root, running="a")
+    a, b = replicas_of(cluster)
+    first = id_of(a)
+    brokers.freeze(a.process)
+    start_other_nameserver(root)
+    until(lambda: "nameserver started" in Path(root, "other-namesrv.log").read_text(), "it listens")
+    launch(b, f"{OTHER};{NAMESRV}")
+    assert until(lambda: status(b)["clusterId"], "b gives up waiting", ASK_ALL_S + WAIT_S) != first
 
 
 def a_group_inherits_an_admin_who_is_created_after_they_have_met(root):
@@ -637,6 +651,7 @@ def a_profile_refuses_another_cluster(root):
 
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
          groups_agree_while_a_nameserver_knows_only_one, a_group_inherits_an_admin_who_is_created_after_they_have_met,
+         a_group_that_only_the_second_nameserver_lists_does_not_block_the_id,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
          an_empty_namesake_never_gets_the_name, a_namesake_under_another_cluster_name_never_gets_the_name,
          a_join_without_the_clusters_nameservers_is_not_done,
