@@ -7,7 +7,7 @@ import shutil
 import socket
 import subprocess
 import sys
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -88,7 +88,8 @@ def segments_of_an_earlier_release_are_not_reused(root):
 
 def relay(listener, port, before_request):
     """Passes one connection on to the port, until either side closes it."""
-    with listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server:
+    with (listener.accept()[0] as client, socket.create_connection(("127.0.0.1", port)) as server,
+          suppress(ConnectionResetError, BrokenPipeError)):
         while ready := select.select([client, server], [], [], WAIT_S)[0]:
             if not (data := ready[0].recv(1 << 16)):
                 return
@@ -113,9 +114,10 @@ def an_export_names_the_full_disk(root):
 
         command = [Path(os.environ["BIN"], "mqmigrate"), "export", "--store", f"{disk}/exported",
                    "--from", f"127.0.0.2:{replica.port}"]
-        listener.settimeout(WAIT_S)
         with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as export:
-            relay(listener, replica.port, fill_once)
+            # Filling the disk can outlast the timeout of a request. The export then connects again.
+            while listener in select.select([listener, export.stderr], [], [], WAIT_S)[0]:
+                relay(listener, replica.port, fill_once)
             said = export.communicate(timeout=WAIT_S)[1]
         assert export.returncode == 1 and "No space left" in said, (export.returncode, said)
 
