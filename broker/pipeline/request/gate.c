@@ -146,7 +146,7 @@ static const char *cause_of_wait(struct pending *p)
     if (g->role.serving && g->current_until_ms == 0)
         return "waited for this group to catch up with its cluster";
     if (g->role.serving && g->pauses > 0)
-        return "this group is paused for a backup, an upgrade, or a change of a static topic or its id";
+        return "this group is paused for a backup, an upgrade, a static topic's change or a new cluster id";
     if (!connection_is_next(p, g->way))
         return "earlier requests of this connection took too long";
     if (g->role.serving && !(p->flags & ROW_WRITE))
