@@ -70,6 +70,8 @@ class Machine:
         for name in "sysinit", "basic", "multi-user":
             (units / f"{name}.target").write_text("[Unit]\nDefaultDependencies=no\nWants=systemd-journald.service\n"
                                                   "After=systemd-journald.service\n")
+        # LeakSanitizer needs ptrace, which the units forbid. It would spin at a program's exit until it is killed.
+        (root / "etc/systemd/system.conf").write_text("[Manager]\nDefaultEnvironment=ASAN_OPTIONS=detect_leaks=0\n")
         for name, text in {"passwd": "root:x:0:0::/root:/bin/sh", "group": "root:x:0:", "hosts": "127.0.0.1 localhost",
                            "machine-id": "1" * 32, "os-release": "ID=test",
                            "systemd/journald.conf": "[Journal]\nReadKMsg=no\nAudit="}.items():
