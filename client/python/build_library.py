@@ -45,6 +45,12 @@ def lacks(header: str) -> bool:
     return subprocess.run(command, input=f"#include <{header}>\n".encode(), capture_output=True, check=False).returncode != 0
 
 
+def accepted(flag: str) -> list[str]:
+    """Returns the flag if the compiler knows it."""
+    command = [*words("CC", "cc"), "-Werror", flag, "-E", "-x", "c", "-"]
+    return [flag] if subprocess.run(command, input=b"", capture_output=True, check=False).returncode == 0 else []
+
+
 def check_dependencies() -> None:
     """Ends the build with the names of the system packages that are missing."""
     if not shutil.which(words("CC", "cc")[0]):
@@ -70,6 +76,8 @@ def build(top: Path, version: str, directory: Path) -> Path:
     compiler = [*words("CC", "cc"), "-pthread"]
     flags = ["-std=c11", "-fPIC", "-ffunction-sections", "-fstack-protector-strong", "-D_GNU_SOURCE", f"-I{top}"]
     flags += [f'-DLEDGERMQ_VERSION="{version}"', "-fsigned-char", *words("CPPFLAGS"), *words("CFLAGS", "-O2")]
+    # With this analysis, GCC 14.2 drops stores to a buffer that is read only through a struct passed by value.
+    flags += accepted("-fno-ipa-modref")
     files = [path for path in sources(top) if path.suffix == ".c"]
     objects = [str(directory / f"{number}.o") for number in range(len(files))]
     commands = [[*compiler, *flags, "-c", "-o", objects[number], str(path)] for number, path in enumerate(files)]

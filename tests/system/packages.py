@@ -35,7 +35,8 @@ def environment(root):
 
 def installs_and_works(root, requirement):
     python = environment(root)
-    output(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", requirement, cwd=root, CFLAGS="-O0")
+    output(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", requirement, cwd=root,
+           CFLAGS="-O0 -frecord-gcc-switches")
     assert list(Path(root).glob("venv/lib/*/site-packages/ledgermq-*.dist-info/LICENSE"))
     start(root)
     assert output(python, "-c", ROUND_TRIP, cwd=root) == "hello\n"
@@ -50,6 +51,9 @@ def made(root, pattern):
 
 def pip_from_git(root):
     installs_and_works(root, f"git+file://{TOP}#subdirectory=client/python")
+    (library,) = Path(root).glob("venv/lib/*/site-packages/ledgermq/libledgermq.so*")
+    has_analysis = "-fipa-modref" in subprocess.getoutput("cc --help=optimizers")
+    assert (b"-fno-ipa-modref" in library.read_bytes()) == has_analysis, "GCC 14.2 miscompiles with this analysis"
 
 
 def pip_from_sdist(root):
