@@ -4,6 +4,7 @@
 import json
 import os
 import sys
+import uuid
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import HEARTBEAT, Refused, code_of, messages, run, until
@@ -19,7 +20,7 @@ class Consumer:
 
     def __init__(self, cluster, via, group, name, model, known_to=None):
         self.clients, self.group = {broker: cluster.at(broker) for broker in known_to or cluster.groups}, group
-        self.client, self.answers, self.model = self.clients[via], [], model
+        self.client, self.answers, self.model, self.was_sent_to_start = self.clients[via], [], model, False
         member = {"groupName": group, "consumeType": "CONSUME_PASSIVELY", "messageModel": model,
                   "subscriptionDataSet": [{"topic": "T", "subString": "*"}]}
         for client in self.clients.values():
@@ -40,7 +41,7 @@ class Consumer:
                     assert found[:len(repeated)] == repeated, found
                     return found[len(repeated):]
                 if (self.model, refused.remark, refused.fields["nextBeginOffset"]) == ("BROADCASTING", "OFFSET_RESET", "0"):
-                    repeated = [b"old"]
+                    repeated, self.was_sent_to_start = [b"old"], True
                 fields, data = refused.fields, b""
             found += [message["body"] for message in messages(data)]
             offset = int(fields["nextBeginOffset"])
@@ -72,6 +73,12 @@ def move_and_send(cluster, source, target, bodies):
         cluster.at(target).produce(body)
 
 
+def broadcaster_repeats_nothing(cluster, via, offset):
+    consumer = Consumer(cluster, via, "all", uuid.uuid4().hex, "BROADCASTING")
+    assert consumer.read_from(offset) == NEW, consumer.answers
+    return not consumer.was_sent_to_start
+
+
 def check(root, restored, offsets):
     cases = [(via, offset, f"{via}{offset}") for via in "ab" for offset in offsets]
     cluster = restore_and_send(root, restored, [group for _, _, group in cases])
@@ -86,6 +93,7 @@ def check(root, restored, offsets):
             assert found == NEW, (via, offset, model, found)
             if model == "CLUSTERING":
                 consumer.client.commit(10002, group=group)
+        until(lambda v=via, o=offset: broadcaster_repeats_nothing(cluster, v, o), "a broadcaster begins at the restore point")
     cluster.groups["a"].end()
     assert consumer.read_from(10000) == NEW[2:], "a confirmed consumer does not need the restored group"
 
