@@ -31,7 +31,7 @@ def started_means_that_the_port_answers(root):
             shown = machine.type(f"systemctl start {unit}; exec 3<>/dev/tcp/127.0.0.1/{port}; systemctl show {unit}\n"
                                  f"exec 3<&-; systemctl kill {unit}; systemctl stop {unit}").splitlines()
             assert {"Type=notify", "StatusText=running", "TimeoutStartUSec=infinity", "StartLimitIntervalUSec=0"} <= {*shown}
-            assert machine.type(f"systemctl show --value -p Result {unit}") != "timeout\n", f"{unit} had to be killed"
+            assert machine.type(f"systemctl show --value -p Result {unit}") == "success\n", unit
 
 
 def a_failed_start_says_why_and_is_repeated(root):
