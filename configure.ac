@@ -1,7 +1,7 @@
 dnl LedgerMQ's configure: finds the compiler and the libraries and writes one file, config.mk,
 dnl which the hand-written Makefile reads. No automake, no libtool, no pkg.m4: only autoconf is needed.
 AC_PREREQ([2.69])
-AC_INIT([ledgermq], [0.8.0])
+AC_INIT([ledgermq], [0.9.0])
 AC_CONFIG_SRCDIR([configure.ac])
 AC_CONFIG_FILES([config.mk])
 

@@ -23,7 +23,7 @@ static const struct limits limits[] = {
     [10] = {LIMITS_9, SIZES_8}, [11] = {LIMITS_9, SIZES_8}, [12] = {LIMITS_9, SIZES_8},
     [13] = {LIMITS_9, SIZES_8}, [14] = {LIMITS_9, SIZES_8}, [15] = {LIMITS_9, SIZES_8},
     [16] = {LIMITS_9, SIZES_8}, [17] = {LIMITS_9, SIZES_8}, [18] = {LIMITS_9, SIZES_8},
-    [19] = {LIMITS_9, SIZES_8}, [20] = {LIMITS_9, SIZES_8}};
+    [19] = {LIMITS_9, SIZES_8}, [20] = {LIMITS_9, SIZES_8}, [21] = {LIMITS_9, SIZES_8}};
 _Static_assert(sizeof limits / sizeof limits[0] == LEVEL_NEWEST + 1, "the newest level needs a row");
 
 const struct limits *level_limits(uint32_t level)

@@ -39,7 +39,8 @@
 #define LEVEL_RETENTION 18u /* Messages age by a replicated clock. */
 #define LEVEL_CATALOGUE 19u /* The groups of a cluster share a catalogue. */
 #define LEVEL_IDENTITY  20u /* The cluster has an id, and so has each writer of the archive. */
-#define LEVEL_NEWEST    20u /* that this program knows */
+#define LEVEL_OWED      21u /* Messages that a consumer group is owed outlive the log. */
+#define LEVEL_NEWEST    21u /* that this program knows */
 
 /* What apply refuses to go beyond, so that no client can fill the memory of all replicas. */
 struct limits {

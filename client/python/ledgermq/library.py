@@ -14,7 +14,7 @@ from typing import Any
 
 from .errors import Error
 
-VERSION = "0.8.0"
+VERSION = "0.9.0"
 
 
 class lmq_error(Structure):
