@@ -1,0 +1,23 @@
+/*
+ * claims.h - which consumer groups are owed the messages that they have not read.
+ *
+ * Every reader of a topic is owed, unless a rule here says otherwise. The rules read no clock: whatever depends on time
+ * is decided by the leader and replicated as a mark. Loop thread.
+ */
+#ifndef BROKER_RETENTION_CLAIMS_H
+#define BROKER_RETENTION_CLAIMS_H
+
+#include "broker/pipeline/context/context.h"
+#include "broker/state/state.h"
+
+enum claim {
+    CLAIM_NONE,
+    CLAIM_TRIAL, /* Its messages are kept until sends would be refused for them. */
+    CLAIM_OWED,
+};
+
+/* Returns what the group may ask of retention for this topic, if it is one of its readers. `t` is NULL for plain light
+ * queues, and the parent for lite topics. It takes a few lookups in hash tables. */
+enum claim claim_of(const struct front *f, struct str group, const struct topic *t);
+
+#endif
