@@ -3,6 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/escape.h"
+#include "common/text/size_text.h"
 #include "tools/mqmigrate/commands.h"
 #include "tools/mqmigrate/import/importer.h"
 #include "tools/mqmigrate/import/report.h"
@@ -31,7 +32,7 @@ static int copy_and_commit(struct source *source, struct target *target, bool is
                       " wait for their time or a decision.\n"
                       "The migration is committed, and the group serves %s. Keep RocketMQ away from the "
                       "nameservers and clients.\n",
-                      status.messages, report_size(status.bytes).text,
+                      status.messages, size_text(status.bytes).text,
                       report_duration(clock_mono_ms() - began_ms).text, status.pending, status.broker_name);
     return rc;
 }

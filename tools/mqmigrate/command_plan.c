@@ -4,6 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/text/size_text.h"
 #include "tools/mqmigrate/commands.h"
 #include "tools/mqmigrate/cutover/precheck.h"
 #include "tools/mqmigrate/import/importer.h"
@@ -69,7 +70,7 @@ static void print_counts(const struct import_counts *c, uint64_t reading_ms)
         printf("Left out: %" PRIu64 " empty topics and offsets of deleted groups whose names are invalid\n",
                c->misnamed);
     printf("Disk: about %s on each replica; the largest body has %s\n",
-           report_size(preflight_disk_bytes(c->bytes)).text, report_size(c->largest_body_bytes).text);
+           size_text(preflight_disk_bytes(c->bytes)).text, size_text(c->largest_body_bytes).text);
     uint64_t writing_ms = c->bytes / ((ASSUMED_MIB_PER_S << 20) / 1000);
     printf("Time: about %s if the group stores %u MiB/s; reading the source took %s\n",
            report_duration(MAX(reading_ms, writing_ms)).text, ASSUMED_MIB_PER_S,
@@ -79,11 +80,14 @@ static void print_counts(const struct import_counts *c, uint64_t reading_ms)
 static int check_copy(struct plan *plan, struct err *err)
 {
     uint64_t began_ms = clock_mono_ms();
-    int rc = importer_rehearse(plan->source, &plan->counts, &plan->problems, err);
+    struct holders holders = {0};
+    int rc = importer_rehearse(plan->source, &plan->counts, &holders, &plan->problems, err);
     if (rc == 0) {
         print_counts(&plan->counts, clock_mono_ms() - began_ms);
+        holders_print(&holders, stdout);
         rc = users_plan(plan->source, plan->options, &plan->problems, err);
     }
+    holders_release(&holders);
     return rc;
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/escape.h"
+#include "common/text/size_text.h"
 #include "tools/mqmigrate/commands.h"
 #include "tools/mqmigrate/import/report.h"
 #include "tools/mqmigrate/target/target.h"
@@ -36,10 +37,10 @@ static void print_status(const struct target_status *s)
         return;
     escape_printf("source    %s\n", s->source);
     printf("copied    %" PRIu64 " messages, %s, up to position %" PRIu64 "\n", s->messages,
-           report_size(s->bytes).text, s->position);
+           size_text(s->bytes).text, s->position);
     if (s->phase < MIGRATION_COMMITTED) {
         printf("behind    %s at the last update\n",
-               report_size(s->source_end > s->position ? s->source_end - s->position : 0).text);
+               size_text(s->source_end > s->position ? s->source_end - s->position : 0).text);
         printf("pending   %" PRIu64 " delayed and half messages\n", s->pending);
     }
     print_time("began", s->began_ms);

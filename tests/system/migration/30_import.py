@@ -240,6 +240,27 @@ def pop_retries_of_both_versions(root):
     assert code_of(target.json, TOPIC, topic=retries) == NO_TOPIC
 
 
+def plan_lists_who_will_hold_messages(root):
+    store = Store(root + "/store", first_file=2)
+    store.topic("orders", 2)
+    store.start_queue("clicks", 0, 40)
+    store.put("clicks", b"click")
+    store.commit("gone", "clicks", 0, 39)
+    for queue in 0, 0, 0, 1, 1:
+        store.put("orders", b"order", queue)
+    for topic in "%DLQ%billing", "%DLQ%audit", "RMQ_SYS_TRACE_TOPIC":
+        store.put(topic, b"left")
+    for group, offsets in ("billing", (1, 0)), ("audit", (3, 2)), ("TOOLS_CONSUMER", (0, 0)):
+        for queue, offset in enumerate(offsets):
+            store.commit(group, "orders", queue, offset)
+    store.commit("audit", "%DLQ%audit", 0, 1)
+    store.commit("audit", "RMQ_SYS_TRACE_TOPIC", 0, 0)
+    plan = output(spawn("plan", *written(store)))
+    assert re.findall(r"^ +(\d+ of .*)", plan, re.M) == [
+        "4 of orders for group billing", "1 of %DLQ%billing",
+        "1 of clicks for group gone, which has missed expired ones, and is owed nothing while absent"], plan
+
+
 def plan_finds_the_originals_of_retries(root):
     """Two groups retry one message. The original of a third retry is in the log, but its topic was created again."""
     store = Store(root + "/store")
@@ -481,7 +502,7 @@ def source_changes(root):
 if __name__ == "__main__":
     tests = (halves_whose_queue_was_dropped, default_consume_mode, leases_of_a_renamed_cluster, blank_rows_are_no_messages,
              everything, pop_retries_without_an_offset, pop_retries_that_are_delayed, delayed_pop_retries_after_resuming,
-             pop_retries_of_both_versions, plan_finds_the_originals_of_retries,
+             pop_retries_of_both_versions, plan_finds_the_originals_of_retries, plan_lists_who_will_hold_messages,
              leases_without_an_offset, refusals, faults, refused_offsets_are_sent_again, source_changes,
              what_rocketmq_makes_by_itself, delays_keep_their_time_when_the_levels_have_changed)
     sys.exit(run([(test.__name__, test) for test in tests]))

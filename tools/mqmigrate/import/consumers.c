@@ -488,13 +488,18 @@ static int send_offset(struct consumers *c, const struct item *item, struct err 
     return rc;
 }
 
-static void count_offset(struct import_counts *counts, const struct item *item)
+static uint64_t count_unread(const struct item *item)
 {
     struct catalog_queue q = queue_of(item->key.topic, item->key.queue_id);
     uint64_t first_unread = MAX(item->offset, q.min);
+    return q.next > first_unread ? q.next - first_unread : 0;
+}
+
+static void count_offset(struct import_counts *counts, const struct item *item)
+{
     counts->offsets++;
     counts->leases += item->lease_count;
-    counts->backlog += q.next > first_unread ? q.next - first_unread : 0;
+    counts->backlog += count_unread(item);
 }
 
 static int send_item(struct consumers *c, struct item *item, struct err *err)
@@ -531,4 +536,34 @@ int consumers_update(struct consumers *c, const struct tables *tables, struct er
         if (item->is_wanted)
             rc = send_item(c, item, err);
     return rc;
+}
+
+/* ---- Holders ---- */
+
+static bool is_offset(const struct item *item)
+{
+    return item->is_wanted && item->key.kind == ITEM_OFFSET;
+}
+
+static bool has_reader(const struct consumers *c, const struct catalog_topic *topic)
+{
+    for (const struct item *item = c->items; item; item = item->hh.next)
+        if (is_offset(item) && item->key.topic == topic && !internal_group(str_of(item->key.group->name)))
+            return true;
+    return false;
+}
+
+void consumers_list_holders(const struct consumers *c, struct holders *out)
+{
+    for (const struct item *item = c->items; item; item = item->hh.next)
+        if (is_offset(item) && !job_is_trace_topic(c->job, item->key.topic->name))
+            holders_add(out, str_of(item->key.group->name), item->key.topic->name, count_unread(item),
+                        item->offset < queue_of(item->key.topic, item->key.queue_id).min);
+    for (const struct catalog_topic *topic = c->catalog->topics; topic; topic = topic->hh.next) {
+        if ((!str_starts(topic->name, DLQ_PREFIX) && !str_is(topic->name, TOPIC_GIVEN_UP)) ||
+            has_reader(c, topic))
+            continue;
+        for (const struct catalog_queue *q = topic->queues; q && q < topic->queues + topic->queue_count; q++)
+            holders_add(out, STR(""), topic->name, q->next - MIN(q->min, q->next), false);
+    }
 }

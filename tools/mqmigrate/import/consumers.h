@@ -5,6 +5,7 @@
 
 #include "tools/mqmigrate/import/catalog.h"
 #include "tools/mqmigrate/import/checkpoints.h"
+#include "tools/mqmigrate/import/holders.h"
 #include "tools/mqmigrate/import/retry_rehearsal.h"
 #include "tools/mqmigrate/import/tracker.h"
 
@@ -18,5 +19,7 @@ void consumers_free(struct consumers *c);
 int consumers_load(struct consumers *c, struct err *err) MUSTCHECK;
 /* Call it when the log has been read to an end that is newer than the tables. */
 int consumers_update(struct consumers *c, const struct tables *tables, struct err *err) MUSTCHECK;
+/* Adds each group's unread messages, and the dead letters that no group reads. Call it after consumers_update. */
+void consumers_list_holders(const struct consumers *c, struct holders *out);
 
 #endif

@@ -12,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
+#include "common/text/size_text.h"
 #include "tools/mqmigrate/import/consumers.h"
 #include "tools/mqmigrate/import/light_offsets.h"
 #include "tools/mqmigrate/import/preflight.h"
@@ -234,7 +235,7 @@ static int copy_to_end(struct importer *im, bool *is_late, struct err *err)
         *is_late = im->deadline_ms > 0 && now_ms >= im->deadline_ms;
         if (*is_late)
             return err_set(err, ERR_TIMEOUT, "%s of the log were not copied in time",
-                           report_size(end - before).text);
+                           size_text(end - before).text);
         if (now_ms - moved_ms > SILENCE_MAX_MS)
             return fail_silent(job, err);
         rc = copy_step(im, WAIT_MS, err);
@@ -425,9 +426,9 @@ static void check_counts(struct importer *im, const struct import_counts *counts
 static int check_store(struct importer *im, struct err *err)
 {
     struct job *job = &im->job;
-    printf("Checking %s of the commit log.\n", report_size(job->log_end - job->log_begin).text);
+    printf("Checking %s of the commit log.\n", size_text(job->log_end - job->log_begin).text);
     struct import_counts counts;
-    int rc = importer_rehearse(job->source, &counts, &job->problems, err);
+    int rc = importer_rehearse(job->source, &counts, NULL, &job->problems, err);
     check_counts(im, &counts);
     return rc != 0 ? rc : job_check_problems(job, err);
 }
@@ -506,8 +507,8 @@ int importer_check_group(struct source *source, struct target *target, const str
     return rc;
 }
 
-int importer_rehearse(struct source *source, struct import_counts *counts, struct problems *problems,
-                      struct err *err)
+int importer_rehearse(struct source *source, struct import_counts *counts, struct holders *holders,
+                      struct problems *problems, struct err *err)
 {
     struct importer *im = importer_new(source, NULL);
     int rc = check(im, err);
@@ -515,6 +516,10 @@ int importer_rehearse(struct source *source, struct import_counts *counts, struc
     rc = rc != 0 ? rc : importer_synchronize(im, err);
     rc = rc != 0 ? rc : retry_rehearsal_check(&im->retries, &im->catalog, err);
     preflight_check_counts(&im->job);
+    if (rc == 0 && holders) {
+        consumers_list_holders(im->consumers, holders);
+        light_offsets_list_holders(&im->light_offsets, holders);
+    }
     *counts = im->job.counts;
     *problems = im->job.problems;
     importer_close(im);

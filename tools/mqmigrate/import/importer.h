@@ -5,6 +5,7 @@
 #ifndef MQMIGRATE_IMPORTER_H
 #define MQMIGRATE_IMPORTER_H
 
+#include "tools/mqmigrate/import/holders.h"
 #include "tools/mqmigrate/import/job.h"
 
 struct importer;
@@ -26,9 +27,10 @@ void importer_set_deadline(struct importer *im, uint64_t deadline_ms);
 
 /* Returns 0 if the group's committed migration had this source, up to its present end. It changes nothing. */
 int importer_check_committed(struct source *source, struct target *target, struct err *err) MUSTCHECK;
-/* Goes through a whole import without a group. What would stop a real one is added to `problems`. */
-int importer_rehearse(struct source *source, struct import_counts *counts, struct problems *problems,
-                      struct err *err) MUSTCHECK;
+/* Goes through a whole import without a group. What would stop a real one is added to `problems`. `holders`
+ * may be NULL; release it also after an error. */
+int importer_rehearse(struct source *source, struct import_counts *counts, struct holders *holders,
+                      struct problems *problems, struct err *err) MUSTCHECK;
 /* Adds what would stop the import into this group, given the counts of a rehearsal. It changes nothing. */
 int importer_check_group(struct source *source, struct target *target, const struct import_counts *counts,
                          struct problems *problems, struct err *err) MUSTCHECK;

@@ -1,6 +1,8 @@
 /* light_offsets.c - compares the source's offsets with those that were sent; see light_offsets.h. */
 #include "tools/mqmigrate/import/light_offsets.h"
 
+#include <sys/param.h>
+
 #include "common/base/mem.h"
 #include "common/protocol/light_names.h"
 #include "common/protocol/lite.h"
@@ -137,6 +139,19 @@ static void count(const struct light_offsets *l, struct import_counts *counts)
     }
     counts->light_groups = HASH_COUNT(pairs);
     FREE_TABLE(pairs);
+}
+
+void light_offsets_list_holders(const struct light_offsets *l, struct holders *out)
+{
+    for (const struct light_offset *o = l->table; o; o = o->hh.next) {
+        if (o->sent == NO_OFFSET)
+            continue;
+        struct str parent = {0}, name;
+        light_split_name(str_of(o->queue->name), &parent, &name);
+        uint64_t first_unread = MIN(MAX(o->sent, o->queue->first), o->queue->next);
+        holders_add(out, group_of(o), parent.len > 0 ? parent : STR("light queues"),
+                    o->queue->next - first_unread, false);
+    }
 }
 
 static void refuse_pop(struct light_offsets *l, struct str topic)

@@ -8,6 +8,7 @@
 #define MQMIGRATE_LIGHT_OFFSETS_H
 
 #include "tools/mqmigrate/import/checkpoints.h"
+#include "tools/mqmigrate/import/holders.h"
 #include "tools/mqmigrate/import/light_queues.h"
 #include "tools/mqmigrate/import/tables.h"
 
@@ -24,5 +25,7 @@ void light_offsets_release(struct light_offsets *l);
 int light_offsets_load(struct light_offsets *l, struct err *err) MUSTCHECK;
 /* Updates the queues, and then sends the offsets that have changed. Call it after consumers_update. */
 int light_offsets_update(struct light_offsets *l, const struct tables *tables, struct err *err) MUSTCHECK;
+/* Adds each group's unread messages, summed by parent topic. Call it after light_offsets_update. */
+void light_offsets_list_holders(const struct light_offsets *l, struct holders *out);
 
 #endif

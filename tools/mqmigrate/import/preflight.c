@@ -8,6 +8,7 @@
 #include "common/base/cut.h"
 #include "common/protocol/light_names.h"
 #include "common/protocol/lite.h"
+#include "common/text/size_text.h"
 #include "tools/mqmigrate/import/definitions.h"
 #include "tools/mqmigrate/import/report.h"
 #include "tools/mqmigrate/import/static_topics.h"
@@ -78,7 +79,7 @@ void preflight_check_counts(struct job *job)
     check_limit(job, "groups that read light queues", job->counts.light_groups, LIGHT_GROUPS_MAX);
     if (job->counts.largest_body_bytes > MESSAGE_BODY_MAX)
         problems_add(&job->problems, REFUSAL_OLD_MESSAGES, "a body has %s, and LedgerMQ's limit is %s",
-                     report_size(job->counts.largest_body_bytes).text, report_size(MESSAGE_BODY_MAX).text);
+                     size_text(job->counts.largest_body_bytes).text, size_text(MESSAGE_BODY_MAX).text);
 }
 
 static void check_own_name(struct job *job, const char *key)
@@ -294,13 +295,13 @@ static void check_space(const struct preflight *p)
     uint64_t needed = preflight_disk_bytes(job->log_end > from ? job->log_end - from : 0);
     if (needed > p->status->free_bytes)
         problems_add(&p->job->problems, REFUSAL_GROUP_SPACE, "the group needs %s of disk space, and has %s",
-                     report_size(needed).text, report_size(p->status->free_bytes).text);
+                     size_text(needed).text, size_text(p->status->free_bytes).text);
     int64_t limit;
     if (str_to_i64(target_setting(p, "logMaxBytes"), &limit) && limit > 0 &&
         (uint64_t)limit < job->log_end - job->log_begin)
         problems_add(&p->job->problems, REFUSAL_GROUP_SPACE,
                      "the group's logMaxBytes is below the %s of the source's log",
-                     report_size(job->log_end - job->log_begin).text);
+                     size_text(job->log_end - job->log_begin).text);
 }
 
 /* The importer deletes what the source lacks, so it must not find anybody else's definitions. */

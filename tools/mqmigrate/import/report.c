@@ -1,25 +1,14 @@
-/* report.c - formats sizes and durations, and prints the line of progress. */
+/* report.c - formats durations, and prints the line of progress. */
 #include "tools/mqmigrate/import/report.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 
 #include "common/base/clock.h"
+#include "common/text/size_text.h"
 
 #define PROGRESS_INTERVAL_MS 5000u
 #define CLOSE_BYTES          (1u << 20)
-
-struct quantity report_size(uint64_t bytes)
-{
-    static const char *const units[] = {"bytes", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    unsigned unit = 0;
-    for (uint64_t left = bytes; left >= 1024; left /= 1024)
-        unit++;
-    struct quantity q;
-    snprintf(q.text, sizeof q.text, "%.*f %s", unit > 0, (double)bytes / (double)(UINT64_C(1) << 10 * unit),
-             units[unit]);
-    return q;
-}
 
 struct quantity report_duration(uint64_t ms)
 {
@@ -44,8 +33,8 @@ void report_progress(struct progress_report *report, uint64_t begin, uint64_t po
         double bytes_per_ms =
             (double)(position - report->printed_position) / (double)(now_ms - report->printed_ms);
         printf("%.1f %% of %s at %s/s, about %s left\n",
-               100.0 * (double)(position - begin) / (double)(end - begin), report_size(end - begin).text,
-               report_size((uint64_t)(bytes_per_ms * 1000)).text,
+               100.0 * (double)(position - begin) / (double)(end - begin), size_text(end - begin).text,
+               size_text((uint64_t)(bytes_per_ms * 1000)).text,
                report_duration((uint64_t)((double)(end - position) / bytes_per_ms)).text);
     }
     *report = (struct progress_report){now_ms, position};

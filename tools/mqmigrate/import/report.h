@@ -1,4 +1,4 @@
-/* report.h - sizes, durations and progress for people. */
+/* report.h - durations and progress for people. */
 #ifndef MQMIGRATE_IMPORT_REPORT_H
 #define MQMIGRATE_IMPORT_REPORT_H
 
@@ -7,7 +7,6 @@
 struct quantity {
     char text[40];
 };
-struct quantity report_size(uint64_t bytes);
 struct quantity report_duration(uint64_t ms);
 
 struct progress_report {

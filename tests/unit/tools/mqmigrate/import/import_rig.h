@@ -79,7 +79,7 @@ static inline const char *listed_problems(void)
 static inline const char *planned(void)
 {
     struct source source = rocketmq.source; /* An open importer keeps its position. */
-    ck_assert_msg(importer_rehearse(&source, &counts, &problems, &error) == 0, "%s", error.text);
+    ck_assert_msg(importer_rehearse(&source, &counts, NULL, &problems, &error) == 0, "%s", error.text);
     return listed_problems();
 }
 

@@ -362,10 +362,10 @@ END_TEST
 
 START_TEST(test_sizes_and_durations_have_the_unit_that_suits_them)
 {
-    ck_assert_str_eq(report_size(1023).text, "1023 bytes");
-    ck_assert_str_eq(report_size(1024).text, "1.0 KiB");
-    ck_assert_str_eq(report_size(3 << 19).text, "1.5 MiB");
-    ck_assert_str_eq(report_size(UINT64_MAX).text, "16.0 EiB");
+    ck_assert_str_eq(size_text(1023).text, "1023 bytes");
+    ck_assert_str_eq(size_text(1024).text, "1.0 KiB");
+    ck_assert_str_eq(size_text(3 << 19).text, "1.5 MiB");
+    ck_assert_str_eq(size_text(UINT64_MAX).text, "16.0 EiB");
     static const struct {
         uint64_t ms;
         const char *text;

@@ -199,7 +199,7 @@ START_TEST(test_example)
     example = &examples[_i];
     struct import_counts counts;
     struct err err;
-    ck_assert_int_eq(importer_rehearse(&(struct source){.ops = &ops}, &counts, &problems, &err), 0);
+    ck_assert_int_eq(importer_rehearse(&(struct source){.ops = &ops}, &counts, NULL, &problems, &err), 0);
     EXPECT(problems.count, problems);
     EXPECT(counts.delays, delays);
     EXPECT(counts.timers, timers);
