@@ -81,6 +81,7 @@ static const char *const examples[] = {
     "statsAll -t Orders",
     "brokerConsumeStats -b mq1:10911",
     "backlog billing",
+    "listHolders",
     "consumerStatus -g billing --jstack",
     "stuckQueues -g billing",
     "resetOffsetByTime -g billing -t Orders -s '2026-12-27 08:00' --dry-run",

@@ -10,6 +10,7 @@
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cli/unknown_names.h"
 #include "tools/mqadmin/topics/cures.h"
+#include "tools/mqadmin/topics/holders.h"
 #include "tools/mqadmin/topics/survey.h"
 
 #define LOOKUPS_MAX 20u /* rows whose oldest message is fetched, one request each */
@@ -235,4 +236,4 @@ static const struct admin_verb backlog_verb = {
      {'t', "topic", OPT_VALUE, "this topic only"},
      {'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
 
-const struct admin_subject backlog_verbs = {"Diagnosis", {&backlog_verb}};
+const struct admin_subject backlog_verbs = {"Diagnosis", {&backlog_verb, &list_holders_verb}};

@@ -1,0 +1,177 @@
+/*
+ * holders.c - listHolders: the consumer groups, dead letters and given-up transactions for which retention keeps
+ * messages. It uses only requests that 0.8.0 has too, so that it can tell before an upgrade who will hold messages.
+ */
+#include "tools/mqadmin/topics/holders.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "admin/stats/summary.h"
+#include "common/base/mem.h"
+#include "common/protocol/codes.h"
+#include "common/protocol/internal_names.h"
+#include "tools/mqadmin/cli/each.h"
+#include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/topics/survey.h"
+
+/* Texts are lent by the census, or by an answer. */
+struct holder_row {
+    struct str group, topic, kind;
+    double unread, members; /* figures */
+};
+
+struct holder_list {
+    struct holder_row *rows;
+    uint32_t count, cap;
+    struct json_doc **answers; /* one for each broker group */
+    uint32_t answer_count;
+};
+
+static void add_row(struct holder_list *list, struct holder_row row)
+{
+    if (internal_group(row.group) || str_is(row.topic, TOPIC_TRACE))
+        return;
+    list->rows = mem_grow(list->rows, list->count, &list->cap, sizeof *list->rows);
+    list->rows[list->count++] = row;
+}
+
+/* A group without members is listed even if it has read everything, because it will hold what comes next. */
+static void add_groups(struct holder_list *list, const struct census *census)
+{
+    for (const struct reading *r = census->readings; r; r = r->hh.next) {
+        struct summary s = summary_of_reading(r);
+        bool is_absent = r->group->members == 0;
+        if (is_known(s.lag) && summary_is_shown(&s) && (s.lag > 0 || is_absent))
+            add_row(list, (struct holder_row){str_of(r->group->name), str_of(r->topic->name),
+                                              is_absent && s.lost > 0 ? STR("behind") : STR("offsets"), s.lag,
+                                              r->group->members});
+    }
+}
+
+static bool has_reader(const struct census_topic *t)
+{
+    for (const struct reading *r = LIST_FIRST(&t->readings); r; r = LIST_NEXT(r, of_topic))
+        if (!internal_group(str_of(r->group->name)))
+            return true;
+    return false;
+}
+
+/* Where a group reads such a topic, its own row counts. */
+static void add_dead_letters(struct holder_list *list, const struct census *census)
+{
+    for (const struct census_topic *t = census->topics; t; t = t->hh.next) {
+        if ((t->type != TYPE_DLQ && strcmp(t->name, TOPIC_GIVEN_UP) != 0) || has_reader(t))
+            continue;
+        double messages = summary_of_topic(t).messages;
+        struct str kind = t->type == TYPE_DLQ ? STR("deadLetters") : STR("transactions");
+        if (messages > 0)
+            add_row(list, (struct holder_row){STR(""), str_of(t->name), kind, messages, UNKNOWN});
+    }
+}
+
+static int add_readers_without_offsets(struct admin *a, const struct route_broker *broker, void *arg,
+                                       struct err *err)
+{
+    struct holder_list *list = arg;
+    struct remoting_out request = request_of(GET_READERS);
+    remoting_put_bool(&request, "onlyUnread", true);
+    struct json_doc *doc;
+    int rc = site_group_json(a->site, broker, &request, &doc, err);
+    if (rc != 0)
+        return rc;
+    list->answers[list->answer_count++] = doc;
+    for (const struct json *row = site_first(doc, "readers"); row; row = row->next)
+        add_row(list, (struct holder_row){json_get_str(row, "group"), json_get_str(row, "topic"),
+                                          json_get_str(row, "kind"), figure_in(row, "unread"), UNKNOWN});
+    int64_t omitted = json_get_i64(json_root(doc), "omitted", 0);
+    return omitted > 0 ? err_set(err, ERR_TOO_LARGE, "%s has %" PRId64 " more readers; see listReaders",
+                                 broker->name, omitted)
+                       : 0;
+}
+
+static int compare_texts(struct str a, struct str b)
+{
+    int order = a.len > 0 && b.len > 0 ? memcmp(a.p, b.p, MIN(a.len, b.len)) : 0;
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
+
+static int by_names(const void *left, const void *right)
+{
+    const struct holder_row *a = left, *b = right;
+    int order = compare_texts(a->group, b->group);
+    order = order != 0 ? order : compare_texts(a->topic, b->topic);
+    return order != 0 ? order : compare_texts(a->kind, b->kind);
+}
+
+static int largest_first(const void *left, const void *right)
+{
+    const struct holder_row *a = left, *b = right;
+    double difference = figure_or_zero(b->unread) - figure_or_zero(a->unread);
+    return difference != 0 ? (difference > 0 ? 1 : -1) : by_names(left, right);
+}
+
+/* Sums the rows that a reader has for each broker group, client and lite topic. */
+static void merge_rows(struct holder_list *list)
+{
+    if (list->count == 0)
+        return;
+    qsort(list->rows, list->count, sizeof *list->rows, by_names);
+    struct holder_row *last = list->rows;
+    for (const struct holder_row *row = last + 1; row < list->rows + list->count; row++) {
+        if (by_names(last, row) == 0)
+            last->unread = figure_sum(last->unread, row->unread);
+        else
+            *++last = *row;
+    }
+    list->count = (uint32_t)(last + 1 - list->rows);
+    qsort(list->rows, list->count, sizeof *list->rows, largest_first);
+}
+
+static void report_rows(struct admin *a, const struct holder_list *list)
+{
+    static const struct column columns[] = {{"#Group", "group", -24},   {"#Topic", "topic", -28},
+                                            {"#Kind", "kind", -12},     {"#Unread", "unread", 10},
+                                            {"#Members", "members", 8}, {0}};
+    report_table(a, NULL, columns);
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct holder_row *row = &list->rows[i];
+        if (row->group.len > 0)
+            report_str(a, row->group);
+        else
+            report_none(a, "-");
+        report_str(a, row->topic);
+        report_str(a, row->kind);
+        report_known(a, is_known(row->unread), (int64_t)figure_or_zero(row->unread));
+        report_known(a, is_known(row->members), (int64_t)figure_or_zero(row->members));
+    }
+}
+
+static int list_holders(struct admin *a, struct err *err)
+{
+    struct route *cluster;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &cluster, err);
+    if (rc != 0)
+        return rc;
+    struct holder_list list = {.answers = mem_new(cluster->broker_count, sizeof(struct json_doc *))};
+    struct survey survey;
+    rc = survey_census(a, cluster, &survey, err);
+    add_groups(&list, &survey.census);
+    add_dead_letters(&list, &survey.census);
+    rc = rc != 0 ? rc : each_group(a, cluster, add_readers_without_offsets, &list, err);
+    merge_rows(&list);
+    report_rows(a, &list);
+    for (uint32_t i = 0; i < list.answer_count; i++)
+        json_free(list.answers[i]);
+    free(list.answers);
+    free(list.rows);
+    survey_release(&survey);
+    free(cluster);
+    return rc;
+}
+
+const struct admin_verb list_holders_verb = {"listHolders",
+                                             "List the groups and dead letters for which messages are kept",
+                                             list_holders,
+                                             VERB_READS | VERB_NAMESRV,
+                                             {{'c', "cluster", OPT_VALUE, "brokers of this cluster only"}}};
