@@ -7,7 +7,6 @@
 #include "admin/plans/named.h"
 #include "admin/plans/topic_effects.h"
 #include "admin/retention.h"
-#include "admin/status.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 
@@ -67,25 +66,21 @@ static int ask_source(struct equalization *e, struct err *err)
 
 /* ---- topics ---- */
 
-/* Returns why the member cannot be given this reserve.time, or NULL. */
+/* Returns why the member cannot be given another reserve.time, or NULL. */
 static const char *retention_obstacle(struct equalization *e, const struct equalize_change *c)
 {
-    struct runtime_info info;
-    struct err ignored;
     char member[ROUTE_NAME_MAX];
-    struct remoting_out q = request_of(GET_BROKER_RUNTIME_INFO);
     (void)str_copy(c->member, member, sizeof member);
-    if (!share_names_has(&e->answering, member)) {
-        if (plan_ask_json(e->plan, member, &q, STR(""), &info.doc, &ignored) != 0)
-            return "a group does not answer, so its messages cannot be counted";
-        share_names_add(&e->answering, member, STR(""));
-        runtime_info_read(info.doc, &info);
-        if (info.archive_url.len > 0)
-            share_names_add(&e->archiving, member, STR(""));
-        json_free(info.doc);
-    }
-    return share_names_has(&e->archiving, member) || str_is(c->after, VALUE_UNSET) ? NULL
-                                                                                   : "a group has no archive";
+    if (share_names_has(&e->answering, member))
+        return NULL;
+    struct json_doc *doc;
+    struct err ignored;
+    struct remoting_out q = request_of(GET_BROKER_RUNTIME_INFO);
+    if (plan_ask_json(e->plan, member, &q, STR(""), &doc, &ignored) != 0)
+        return "a group does not answer, so its messages cannot be counted";
+    json_free(doc);
+    share_names_add(&e->answering, member, STR(""));
+    return NULL;
 }
 
 /* Makes the value of a topic that has only this setting. */
@@ -194,7 +189,7 @@ static void plan_setting(struct equalization *e, const struct json *row)
     bool is_retention = str_is(json_get_str(row, "object"), OBJECT_RETENTION);
     if (is_retention && str_is(setting, SETTING_ARCHIVE))
         obstacle = "set archiveUrl in broker.conf";
-    for (uint32_t i = first; i < e->count && !obstacle && known && known->flags & MODEL_NEEDS_ARCHIVE; i++)
+    for (uint32_t i = first; i < e->count && !obstacle && known && known->id == ROW_RESERVE_TIME; i++)
         obstacle = retention_obstacle(e, &e->changes[i]);
     for (uint32_t i = first; i < e->count; i++) {
         struct equalize_change *c = &e->changes[i];
@@ -264,7 +259,6 @@ int preview_equalize(struct plan *p, struct err *err)
 void equalize_release(struct equalization *e)
 {
     share_names_clear(&e->answering);
-    share_names_clear(&e->archiving);
     json_free(e->status);
     json_free(e->differences);
     free(e->changes);

@@ -5,6 +5,7 @@
 
 #include "admin/lags.h"
 #include "admin/operations.h"
+#include "admin/owed.h"
 #include "admin/plans/deletion.h"
 #include "admin/scaling/new_owner.h"
 #include "admin/scaling/queue_steps.h"
@@ -13,6 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/model/model.h"
+#include "common/protocol/changes.h"
 
 #define LOAD_WINDOW_MS 300000 /* A queue's load is what it was sent in this time. */
 
@@ -148,6 +150,22 @@ static int check_target(const struct moves *m, const struct moved_topic *t, uint
     return inventory_check_target(&m->all->of[target], err);
 }
 
+/* Compaction needs an archive, and so does a reserve.time below OWED_LEVEL. A group that does not tell its level is
+ * taken to be current; it then refuses the attribute itself. */
+static bool applies_policy(const struct moves *m, uint32_t group, bool is_compacted)
+{
+    if (json_get_bool(m->all->of[group].status, "archives", true))
+        return true;
+    if (is_compacted)
+        return false;
+    struct replica_status status;
+    struct err ignored;
+    if (status_ask_group(m->plan->context.site, m->all->of[group].group, &status, &ignored) != 0)
+        return true;
+    json_free(status.doc);
+    return status.level >= OWED_LEVEL;
+}
+
 /* A group that has no queue of the topic yet gets the source's attributes with the first one. */
 static int check_policy(const struct moves *m, const struct moved_topic *t, uint32_t source, uint32_t target,
                         struct err *err)
@@ -155,12 +173,12 @@ static int check_policy(const struct moves *m, const struct moved_topic *t, uint
     const struct json *config = static_layout_config(&t->layout, target);
     const struct json *from = json_get(static_layout_config(&t->layout, source), "attributes");
     const char *name = m->all->of[target].group->name;
-    if (!deletion_has_policy(from) || !json_get_bool(m->all->of[source].status, "archives", true))
+    bool is_compacted = topic_traits_of(from) & TRAIT_COMPACTED;
+    if (!deletion_has_policy(from) || !applies_policy(m, source, is_compacted))
         return 0;
-    if (!json_get_bool(m->all->of[target].status, "archives", true))
-        return err_set(err, ERR_INVALID,
-                       "broker group %s has no archive, which the reserve.time or compaction of %s needs",
-                       name, t->name);
+    if (!applies_policy(m, target, is_compacted))
+        return err_set(err, ERR_INVALID, "broker group %s has no archive, which %s needs for its %s", name,
+                       t->name, is_compacted ? "compaction" : "reserve.time below feature level 21");
     if (json_first(json_get(config, "mappingDetail"), "hostedQueues") &&
         model_row_effects(model_row(ROW_RESERVE_TIME), static_layout_config(&t->layout, source), config))
         return err_set(

@@ -283,17 +283,19 @@ struct advice summary_advice(const struct summary *s)
     }
 }
 
-/* A topic's own policy counts only in an archive. */
+/* Compaction counts only in an archive. */
 struct kept_time share_kept(const struct share *share)
 {
     const struct source *s = share->source;
     if (!s->has_retention)
         return (struct kept_time){-1, NULL, false};
-    if (!s->has_archive || !(share->traits & TRAIT_ARCHIVED))
-        return (struct kept_time){s->log_hours * INT64_C(60), "log", false};
-    if (share->kept_minutes == RESERVE_DEFAULT)
+    bool is_only_compacted = share->traits & TRAIT_COMPACTED && share->kept_minutes == RESERVE_FOREVER;
+    bool has_policy = share->kept_minutes != RESERVE_DEFAULT && (s->has_archive || !is_only_compacted);
+    if (share->traits & TRAIT_ARCHIVED && has_policy)
+        return (struct kept_time){share->kept_minutes, "topic", false};
+    if (share->traits & TRAIT_ARCHIVED && s->has_archive)
         return (struct kept_time){s->archive_hours * INT64_C(60), "archive", false};
-    return (struct kept_time){share->kept_minutes, "topic", false};
+    return (struct kept_time){s->log_hours * INT64_C(60), "log", false};
 }
 
 struct kept_time topic_kept(const struct census_topic *t)

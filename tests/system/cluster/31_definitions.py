@@ -557,7 +557,7 @@ MISTAKES = (
     ("topics: [{name: T, queues: 1, readQueueNums: 2}]", "a second time"),
     ("topics: [{name: T, brokers: [z]}]", 'no broker group "z"'),
     ("topics: [name: A, name: rmq_sys_x]", "for themselves"),
-    ("topics: [name: A, {name: T, attributes: {reserve.time: 1d}}]", "need an archive"),
+    ("topics: [name: A, {name: T, attributes: {cleanup.policy: COMPACTION}}]", "needs an archive"),
     ("quotas: [{name: 'Topic:T', connections: 1}]", "only a user"),
     (RULE % ", sourceIp: [10.0.0.1]", "the nearest is sourceIps"), (RULE % ", sourceIps: []", "leave it out"),
     ("users: [{name: u, password: secret}]", "use passwordFile"), ("users: [{name: u, pasword:secret}]", "d.yaml:1"),

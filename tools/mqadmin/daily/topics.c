@@ -14,10 +14,11 @@
 #include "tools/mqadmin/daily/overview.h"
 #include "tools/mqadmin/topics/topic.h"
 
-#define TOPIC_OPTIONS    {'t', "topic", OPT_NAME, "topic name"}, ONE_CLUSTER_OPTION
-#define RETENTION_OPTION {'r', "retention", OPT_VALUE, "such as 90d, forever or default; it needs an archive"}
-#define TYPE_OPTION      {'T', "type", OPT_VALUE, "normal, fifo, delay, transaction, priority, lite or mixed"}
-#define ACCESS_OPTION    {'p', "access", OPT_VALUE, "read-write, read-only, write-only or none"}
+#define TOPIC_OPTIONS {'t', "topic", OPT_NAME, "topic name"}, ONE_CLUSTER_OPTION
+#define RETENTION_OPTION \
+    {'r', "retention", OPT_VALUE, "such as 90d, forever or default; unread messages expire then too"}
+#define TYPE_OPTION   {'T', "type", OPT_VALUE, "normal, fifo, delay, transaction, priority, lite or mixed"}
+#define ACCESS_OPTION {'p', "access", OPT_VALUE, "read-write, read-only, write-only or none"}
 
 /* ---- list ---- */
 

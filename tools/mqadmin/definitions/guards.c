@@ -10,7 +10,7 @@
 
 /* ---- topics ---- */
 
-/* Where the key may not ask, the broker itself refuses a retention that it cannot keep. */
+/* Where the key may not ask, the broker itself refuses a compaction that it cannot do. */
 static struct share_names list_groups_without_archive(const struct plan *p)
 {
     struct share_names names = {0};
@@ -43,17 +43,17 @@ static int check_rows(const char *before, const char *after, const char *broker,
     int rc = 0;
     for (const struct model_row *row = model_rows(MODEL_TOPIC); row && rc == 0; row = model_next(row)) {
         char from[MODEL_TEXT_SIZE], to[MODEL_TEXT_SIZE];
-        if (!(row->flags & (MODEL_FIXED | MODEL_NEEDS_ARCHIVE)) ||
+        if (!(row->flags & MODEL_FIXED) ||
             model_node(row, json_root(had)) == model_node(row, json_root(gets)))
             continue;
         struct str wanted = spell(row, json_root(gets), to);
         if (str_eq(wanted, spell(row, json_root(had), from)))
             continue;
-        if (before && row->flags & MODEL_FIXED)
+        if (before)
             rc = err_set(err, ERR_INVALID, "%s can be chosen only when a topic is created", row->name);
         else if (!has_archive && row->flags & MODEL_NEEDS_ARCHIVE && !str_is(wanted, row->usual))
-            rc = err_set(err, ERR_INVALID,
-                         "reserve.time and compaction need an archive (archiveUrl), and %s has none", broker);
+            rc = err_set(err, ERR_INVALID, "compaction needs an archive (archiveUrl), and %s has none",
+                         broker);
     }
     json_free(had);
     json_free(gets);
