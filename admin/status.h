@@ -80,6 +80,10 @@
     FIELD(struct str, retention_blocked, table, "retentionBlocked") \
     FIELD(struct str, retention_blocked_by, table, "retentionBlockedBy") \
     FIELD(struct str, catch_up_blocked, table, "catchUpBlocked") \
+    FIELD(int64_t, owed_bytes, table, "owedBytes") /* Only a leader has these four; see owed.h. */ \
+    FIELD(int64_t, owed_limit_bytes, table, "owedLimitBytes") /* 0 with an archive */ \
+    FIELD(int64_t, owed_full_ms, table, "owedFullTime") /* 0: they do not grow */ \
+    FIELD(struct str, owed_holders, table, "owedHolders") \
     /* Its archive, if it has one. */ \
     FIELD(struct str, archive_url, table, "archiveUrl") \
     FIELD(struct str, archive_origin, table, "archiveOrigin") \

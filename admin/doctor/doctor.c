@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "admin/doctor/doctor_checks.h"
+#include "admin/owed.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "common/runtime/descriptors.h"
@@ -313,6 +314,7 @@ static void check_replica(const struct exam *e, const struct group_facts *g, uin
                           info->pulls_sent_back);
     check_disk(e, info, &at);
     check_retention(e, info, &at);
+    doctor_owed_check(info, now_at(e, info), &at, e->report);
     check_archive(e, info, &at);
     check_process(e, s, &at);
 }
@@ -465,6 +467,9 @@ static void check_group(const struct exam *e, const struct group_facts *g)
         check_quorum(e, leader, &at);
         check_members(e, g, leader);
         doctor_sites_check(g, leader, e->report);
+        if (leader->level > 0 && leader->level < OWED_LEVEL)
+            doctor_set_number(doctor_report_add(e->report, CHECK_OLD_RETENTION, DOCTOR_NOTE, &at), "level",
+                              leader->level);
     } else {
         check_without_leader(e, g, &at);
     }

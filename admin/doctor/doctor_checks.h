@@ -10,6 +10,9 @@
 
 /* Checks that broker groups and nameservers agree with each other. */
 void doctor_cluster_check(const struct doctor_facts *facts, struct doctor_report *report);
+/* Checks the owed messages that a leader reports. `now_ms` is that leader's wall clock. */
+void doctor_owed_check(const struct runtime_info *info, int64_t now_ms, const struct doctor_place *at,
+                       struct doctor_report *report);
 /* Checks static topics and retirements. */
 void doctor_scaling_check(const struct doctor_facts *facts, struct doctor_report *report);
 /* Checks a group's zones and standbys. `leader` is the status of its serving replica. */

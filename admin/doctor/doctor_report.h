@@ -5,7 +5,7 @@
 #include "client/route/route.h"
 #include "common/net/addr.h"
 
-#define DOCTOR_VALUES_MAX 3u
+#define DOCTOR_VALUES_MAX 5u
 #define DOCTOR_VALUE_MAX  400u
 #define DOCTOR_TEXT_MAX   1024u
 

@@ -1,6 +1,7 @@
 /* cluster.c - see cluster.h. */
 #include "console/api/cluster.h"
 
+#include "admin/owed.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 #include "console/api/known.h"
@@ -85,6 +86,30 @@ static void put_archive(struct jw *w, const struct runtime_info *info)
     jw_end_array(w);
 }
 
+static void put_owed(struct jw *w, const struct runtime_info *info)
+{
+    put_whole(w, "owedBytes", figure_count(info->owed_bytes));
+    put_whole(w, "owedLimitBytes", info->owed_limit_bytes > 0 ? (double)info->owed_limit_bytes : UNKNOWN);
+    put_whole(w, "owedFullTime", info->owed_full_ms > 0 ? (double)info->owed_full_ms : UNKNOWN);
+    jw_put_array(w, "owedHolders");
+    struct holder holder;
+    for (struct str list = info->owed_holders; owed_next_holder(&list, &holder);) {
+        char command[OWED_COMMAND_SIZE];
+        jw_object(w);
+        jw_put_cstr(w, "kind", owed_kind_name(holder.kind));
+        if (holder.group.len > 0)
+            jw_put_str(w, "group", holder.group);
+        else
+            put_text(w, "group", NULL);
+        jw_put_str(w, "topic", holder.topic);
+        jw_put_i64(w, "messages", holder.messages);
+        jw_put_i64(w, "bytes", holder.bytes);
+        jw_put_cstr(w, "command", owed_format_command(&holder, command));
+        jw_end_object(w);
+    }
+    jw_end_array(w);
+}
+
 static void write_broker(struct jw *w, const struct broker *b)
 {
     static const char *const states[] = {"fine", "degraded", "noSpare", "noLeader", "down"};
@@ -112,6 +137,7 @@ static void write_broker(struct jw *w, const struct broker *b)
     put_whole(w, "fullInMillis", h.full_in_ms);
     put_whole(w, "clients", figure_count(leader->log.clients));
     put_archive(w, &leader->info);
+    put_owed(w, &leader->info);
     jw_put_array(w, "replicas");
     for (uint32_t i = 0; i < h.count; i++)
         write_replica(w, &h.replicas[i]);

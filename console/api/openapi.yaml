@@ -697,7 +697,7 @@ components:
         # leaderFlaps (elections), diskHigh (percent), diskFullSoon (ms), sendsRefused, quotaRefusals, sendSlow (ms), diskSlow (ms),
         # notRegistered, intakeDropped (percent of yesterday), backlogOld (ms),
         # openAccess, openReplicaPort, clearText, certificateExpires, certificateNotReloaded, auditFailing,
-        # unreadDeleted, forcedDeletion, unreadHoldsLog, retentionBlocked, catchUpBlocked,
+        # unreadDeleted, forcedDeletion, owedFillsDisk (ms), unreadHoldsLog, retentionBlocked, catchUpBlocked,
         # archiveBehind, archiveFails, archiveDamaged, archiveSecondWriter,
         # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
         kind: {type: string}
@@ -1131,7 +1131,7 @@ components:
     BrokerGroup:
       type: object
       additionalProperties: false
-      minProperties: 29
+      minProperties: 33
       properties:
         name: {type: string}
         cluster: {type: string}
@@ -1167,6 +1167,23 @@ components:
             additionalProperties: false
             minProperties: 2
             properties: {topic: {type: string}, bytes: {type: integer}}
+        owedBytes: {type: integer, nullable: true}  # the disk that unread messages hold; an estimate
+        owedLimitBytes: {type: integer, nullable: true}  # Sends to their topics stop there. null with an archive
+        owedFullTime: {type: integer, nullable: true}  # when they reach it; null: they do not grow
+        owedHolders:  # up to ten, the largest first
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            minProperties: 6
+            properties:
+              # operator: dead letters or given-up transactions; policy: the topic's own retention
+              kind: {enum: [group, trial, operator, policy]}
+              group: {type: string, nullable: true}
+              topic: {type: string}
+              messages: {type: integer}
+              bytes: {type: integer}
+              command: {type: string}  # gives the messages up
         replicas: {type: array, items: {$ref: '#/components/schemas/Replica'}}
     Replica:
       type: object

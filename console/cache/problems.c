@@ -204,7 +204,8 @@ static const char *page_of(const struct finding *f)
         return str_is(kind, "deadLetters") ? "/dead-letters?group=" : "/groups/";
     bool doctor_explains = str_is(kind, "nameserverSilent") || str_is(kind, "routesMissing") ||
                            str_is(kind, "memberNotCurrent") || str_is(kind, "groupsDiffer") ||
-                           str_starts(kind, "stranger");
+                           str_starts(kind, "stranger") || str_is(kind, "owedFillsDisk") ||
+                           str_is(kind, "unreadHoldsLog");
     return doctor_explains ? "/doctor" : "/cluster";
 }
 

@@ -1,6 +1,7 @@
 /* rules.c - see rules.h. */
 #include "console/cache/rules.h"
 
+#include "admin/owed.h"
 #include "admin/stats/summary.h"
 #include "common/base/clock.h"
 #include "common/base/cut.h"
@@ -99,6 +100,12 @@ static bool refuses_us(const struct broker *b)
     return poll_is_refused(&b->feed.poll);
 }
 
+static double owed_full_in_ms(const struct runtime_info *info)
+{
+    return info->owed_full_ms > 0 ? figure_max((double)info->owed_full_ms - (double)clock_wall_ms(), 0)
+                                  : UNKNOWN;
+}
+
 static void check_replica(struct problems *all, const struct broker *b, const struct health *h,
                           const struct replica *r, bool nameservers_answer)
 {
@@ -128,6 +135,8 @@ static void check_replica(struct problems *all, const struct broker *b, const st
         {"unreadDeleted", figure_count(info->unread_deleted_ms) > yesterday_ms,
          figure_count(info->unread_deleted), CRITICAL, 0},
         {"forcedDeletion", figure_count(info->forced_deletion_ms) > yesterday_ms, UNKNOWN, WARNING, 0},
+        {"owedFillsDisk", !unread_holds_log && owed_is_near_limit(info, (int64_t)clock_wall_ms()),
+         owed_full_in_ms(info), WARNING, 5 * MINUTE_MS},
         {"unreadHoldsLog", unread_holds_log, UNKNOWN, CRITICAL, 0},
         {"retentionBlocked", info->retention_blocked.len > 0 && !unread_holds_log, UNKNOWN, WARNING,
          5 * MINUTE_MS},

@@ -113,6 +113,12 @@ def raft():
            curves("日志大小 Size of the log", "bytes", {PER_REPLICA: of("ledgermq_log_bytes")}),
            curves("保留时长 Oldest message", "ms",
                   {PER_BROKER: f"max by (broker) ({of('rocketmq_storage_message_reserve_time_milliseconds')})"})]
+    yield [curves("未消费消息占用 Disk held by unread messages", "bytes",
+                  {f"{PER_BROKER} held": f"max by (broker) ({of('ledgermq_owed_bytes')})",
+                   f"{PER_BROKER} limit": f"max by (broker) ({of('ledgermq_owed_limit_bytes')})"}),
+           curves("最大的占用者 Largest holders", "bytes",
+                  {"{{broker}} {{kind}} {{group}} {{topic}}": f"max by (broker, kind, group, topic) ({of('ledgermq_holder_bytes')})"}),
+           curves("搬运速率 Carried to the end of the log", "Bps", {PER_BROKER: rate("ledgermq_carried_bytes_total", "broker")})]
 
 
 def topic():

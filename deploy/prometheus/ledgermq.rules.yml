@@ -261,9 +261,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'At this growth the disk of {{ $labels.broker }} {{ $labels.replica }} is full within days'
-          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends.'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on, consumed messages are deleted early. If unread ones fill it, sends to their topics are refused.'
           summary_zh: '按当前增速，{{ $labels.broker }} {{ $labels.replica }} 的磁盘将在几天内写满'
-          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，已消费的消息会被提前删除；如果占满磁盘的是未消费的消息，发往其主题的消息将被拒绝。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: DiskHigh
@@ -272,9 +272,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} is {{ $value | humanizePercentage }} full'
-          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends.'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on, consumed messages are deleted early. If unread ones fill it, sends to their topics are refused.'
           summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 的磁盘已使用 {{ $value | humanizePercentage }}'
-          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，已消费的消息会被提前删除；如果占满磁盘的是未消费的消息，发往其主题的消息将被拒绝。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: DiskCritical
@@ -283,9 +283,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'The disk of {{ $labels.broker }} {{ $labels.replica }} is {{ $value | humanizePercentage }} full'
-          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends.'
+          description: 'Enlarge the disk or shorten fileReservedTime. From 85 % on, consumed messages are deleted early. If unread ones fill it, sends to their topics are refused.'
           summary_zh: '{{ $labels.broker }} {{ $labels.replica }} 的磁盘已使用 {{ $value | humanizePercentage }}'
-          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。'
+          description_zh: '扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，已消费的消息会被提前删除；如果占满磁盘的是未消费的消息，发往其主题的消息将被拒绝。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: DiskSlow
@@ -305,9 +305,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.broker }} has deleted unread messages of {{ $labels.topic }}, group {{ or $labels.group "-" }}'
-          description: 'The leader''s log says how many and why. Speed up or delete the group, enlarge the disk, or set retainUnreadMessages=true.'
+          description: 'The leader''s log says how many and why. Speed the group up, or remove the cause: the topic''s own retention, retainUnreadMessages=false, a feature level below 21, or a full disk under a trial group.'
           summary_zh: '{{ $labels.broker }} 删除了 {{ $labels.topic }} 中未消费的消息，消费组 {{ or $labels.group "-" }}'
-          description_zh: '主节点日志记录了数量和原因。请加快消费或删除该消费组、扩容磁盘，或设置 retainUnreadMessages=true。'
+          description_zh: '主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: ForcedDeletion
@@ -321,15 +321,26 @@ groups:
           description_zh: '请扩容磁盘、清理其他文件或缩短 fileReservedTime。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
+      - alert: OwedFillsDisk
+        expr: 'max by (cluster, broker, kind, group, topic) (ledgermq_holder_bytes) >= on (cluster, broker) group_left max by (cluster, broker) (ledgermq_holder_bytes) / 2 and on (cluster, broker) (ledgermq_owed_bytes >= 0.5 * (ledgermq_owed_limit_bytes > 0) or (ledgermq_owed_full_timestamp_seconds > 0) - time() < 604800)'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Unread messages fill the disk of {{ $labels.broker }}: {{ if $labels.group }}{{ $labels.group }} / {{ end }}{{ $labels.topic }} holds {{ $value | humanize1024 }}B'
+          description: 'Sends to their topics stop at this time, if they grow: {{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}. Let them be consumed, enlarge the disk, or give them up: {{ if eq $labels.kind "policy" }}mqadmin topic alter ''{{ $labels.topic }}'' --retention TIME --discard{{ else if eq $labels.kind "operator" }}mqadmin topic delete ''{{ $labels.topic }}'' --discard{{ else if match "^%LMQ%" $labels.topic }}mqadmin releaseReader{{ else }}mqadmin group reset ''{{ $labels.group }}'' --topic ''{{ $labels.topic }}'' --to end{{ end }}'
+          summary_zh: '未消费的消息即将占满 {{ $labels.broker }} 的磁盘：{{ if $labels.group }}{{ $labels.group }} / {{ end }}{{ $labels.topic }} 占用 {{ $value | humanize1024 }}B'
+          description_zh: '如果继续增长，发往其主题的消息将从此时起被拒绝：{{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}。请消费这些消息、扩容磁盘，或放弃它们：{{ if eq $labels.kind "policy" }}mqadmin topic alter ''{{ $labels.topic }}'' --retention TIME --discard{{ else if eq $labels.kind "operator" }}mqadmin topic delete ''{{ $labels.topic }}'' --discard{{ else if match "^%LMQ%" $labels.topic }}mqadmin releaseReader{{ else }}mqadmin group reset ''{{ $labels.group }}'' --topic ''{{ $labels.topic }}'' --to end{{ end }}'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
+
       - alert: UnreadHoldsLog
         expr: 'max by (cluster, broker) (ledgermq_retention_blocked{cause="unread"}) == 1'
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.broker }} refuses sends: its log is full of unread messages'
-          description: 'mqadmin doctor names the groups. Let them read, move their offsets, delete them with their offsets, or enlarge the disk.'
-          summary_zh: '{{ $labels.broker }} 的日志已被未消费的消息占满，正在拒绝发送'
-          description_zh: 'mqadmin doctor 会列出相关消费组。请让它们消费、重置其位点、连同位点一起删除，或扩容磁盘。'
+          summary: '{{ $labels.broker }} refuses sends: its disk is full of unread messages'
+          description: 'mqadmin doctor names the holders, and the commands that give their messages up. Or let them be consumed, or enlarge the disk.'
+          summary_zh: '{{ $labels.broker }} 的磁盘已被未消费的消息占满，正在拒绝发送'
+          description_zh: 'mqadmin doctor 会列出占用者以及放弃这些消息的命令。也可以消费这些消息，或扩容磁盘。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: RetentionBlocked

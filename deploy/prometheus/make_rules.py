@@ -12,6 +12,14 @@ GROUP_PAGE = "/groups/{{ $labels.consumer_group | urlquery }}"
 BROKER = "{{ $labels.broker }}"
 REPLICA = BROKER + " {{ $labels.replica }}"
 READER = "{{ $labels.consumer_group }} / {{ $labels.topic }}"
+# Who holds owed messages, when they stop sends, and the command that gives them up; admin/owed.c has the same commands.
+HOLDER = '{{ if $labels.group }}{{ $labels.group }} / {{ end }}{{ $labels.topic }}'
+FULL_TIME = ('{{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}'
+             '{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}')
+GIVE_UP = ('{{ if eq $labels.kind "policy" }}mqadmin topic alter \'{{ $labels.topic }}\' --retention TIME --discard'
+           '{{ else if eq $labels.kind "operator" }}mqadmin topic delete \'{{ $labels.topic }}\' --discard'
+           '{{ else if match "^%LMQ%" $labels.topic }}mqadmin releaseReader'
+           '{{ else }}mqadmin group reset \'{{ $labels.group }}\' --topic \'{{ $labels.topic }}\' --to end{{ end }}')
 
 
 @dataclass
@@ -26,6 +34,8 @@ class Limits:
     disk_high: float = 0.75
     disk_critical: float = 0.85
     full_in_s: int = 3 * 86400
+    owed_share: float = 0.5  # of the owed bytes at which sends are refused
+    owed_full_in_s: int = 7 * 86400
     send_s: float = 0.5
     fsync_s: float = 0.1
     intake_share: float = 0.1
@@ -230,8 +240,8 @@ def consumer_alerts(at):
 
 def disk_alerts(at):
     free = "ledgermq_disk_free_bytes"
-    room_en = "Enlarge the disk or shorten fileReservedTime. From 85 % on the oldest messages are deleted, consumed or not, unless retainUnreadMessages refuses sends."
-    room_zh = "扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，最旧的消息无论是否已消费都会被删除；启用 retainUnreadMessages 时则改为拒绝发送。"
+    room_en = "Enlarge the disk or shorten fileReservedTime. From 85 % on, consumed messages are deleted early. If unread ones fill it, sends to their topics are refused."
+    room_zh = "扩容磁盘或缩短 fileReservedTime。使用率达到 85% 后，已消费的消息会被提前删除；如果占满磁盘的是未消费的消息，发往其主题的消息将被拒绝。"
     yield Alert(
         "DiskFullSoon", "warning", "1h", "/cluster",
         # Retention frees the disk once a day. Growth that it takes back each night is no danger.
@@ -256,18 +266,30 @@ def retention_alerts(at):
         "UnreadDeleted", "critical", "0s", "/doctor",
         f"min by (cluster, broker, topic, group) (ledgermq_unread_deleted_age_seconds) < {at.deleted_s}",
         (BROKER + " has deleted unread messages of {{ $labels.topic }}, group " + group,
-         "The leader's log says how many and why. Speed up or delete the group, enlarge the disk, or set retainUnreadMessages=true."),
+         "The leader's log says how many and why. Speed the group up, or remove the cause: the topic's own retention, retainUnreadMessages=false, "
+         "a feature level below 21, or a full disk under a trial group."),
         (BROKER + " 删除了 {{ $labels.topic }} 中未消费的消息，消费组 " + group,
-         "主节点日志记录了数量和原因。请加快消费或删除该消费组、扩容磁盘，或设置 retainUnreadMessages=true。"))
+         "主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组。"))
     yield Alert(
         "ForcedDeletion", "warning", "0s", "/doctor", f"sum by (cluster, broker) (increase(ledgermq_forced_deletions_total[{at.flapping}])) > 0",
         (f"{BROKER} deletes messages before their time, because its disk is full", "Enlarge the disk, remove other files, or shorten fileReservedTime."),
         (f"{BROKER} 因磁盘空间不足提前删除了消息", "请扩容磁盘、清理其他文件或缩短 fileReservedTime。"))
+    held = "max by (cluster, broker, kind, group, topic) (ledgermq_holder_bytes)"
+    limit, full = "ledgermq_owed_limit_bytes", "ledgermq_owed_full_timestamp_seconds"
+    yield Alert(
+        "OwedFillsDisk", "warning", "5m", "/doctor",
+        # It names each holder with half of the largest one's bytes. The largest alone could change before the wait is over.
+        f"{held} >= on (cluster, broker) group_left max by (cluster, broker) (ledgermq_holder_bytes) / 2 "
+        f"and on (cluster, broker) (ledgermq_owed_bytes >= {at.owed_share} * ({limit} > 0) or ({full} > 0) - time() < {at.owed_full_in_s})",
+        (f"Unread messages fill the disk of {BROKER}: {HOLDER} holds " + "{{ $value | humanize1024 }}B",
+         f"Sends to their topics stop at this time, if they grow: {FULL_TIME}. Let them be consumed, enlarge the disk, or give them up: {GIVE_UP}"),
+        (f"未消费的消息即将占满 {BROKER} 的磁盘：{HOLDER} 占用 " + "{{ $value | humanize1024 }}B",
+         f"如果继续增长，发往其主题的消息将从此时起被拒绝：{FULL_TIME}。请消费这些消息、扩容磁盘，或放弃它们：{GIVE_UP}"))
     yield Alert(
         "UnreadHoldsLog", "critical", "30s", "/doctor", 'max by (cluster, broker) (ledgermq_retention_blocked{cause="unread"}) == 1',
-        (f"{BROKER} refuses sends: its log is full of unread messages",
-         "mqadmin doctor names the groups. Let them read, move their offsets, delete them with their offsets, or enlarge the disk."),
-        (f"{BROKER} 的日志已被未消费的消息占满，正在拒绝发送", "mqadmin doctor 会列出相关消费组。请让它们消费、重置其位点、连同位点一起删除，或扩容磁盘。"))
+        (f"{BROKER} refuses sends: its disk is full of unread messages",
+         "mqadmin doctor names the holders, and the commands that give their messages up. Or let them be consumed, or enlarge the disk."),
+        (f"{BROKER} 的磁盘已被未消费的消息占满，正在拒绝发送", "mqadmin doctor 会列出占用者以及放弃这些消息的命令。也可以消费这些消息，或扩容磁盘。"))
     yield Alert(
         "RetentionBlocked", "warning", "5m", "/doctor", 'max by (cluster, broker, cause) (ledgermq_retention_blocked{cause!="unread"}) == 1',
         (BROKER + " cannot delete old messages, cause {{ $labels.cause }}",

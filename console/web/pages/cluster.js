@@ -62,8 +62,8 @@ function replication({brokers}) {
     const terms = Map.groupBy(live('/cluster/failovers').data?.rows ?? [], term => term.broker);
     const rank = group => group.name === query('broker') ? 0 : group.state === 'fine' ? 2 : 1;
     const drawn = brokers.toSorted((a, b) => rank(a) - rank(b)).slice(0, DRAWN_MAX);
-    return [groupsTable(brokers), archivesTable(brokers), archivedTopicsTable(brokers),
-        drawn.map(group => groupCard(group, terms.get(group.name)))];
+    return [groupsTable(brokers), owedTable(brokers), holdersTable(brokers), archivesTable(brokers),
+        archivedTopicsTable(brokers), drawn.map(group => groupCard(group, terms.get(group.name)))];
 }
 
 const groupsTable = brokers => table({
@@ -82,6 +82,43 @@ const groupsTable = brokers => table({
         column('clients', {number: true}),
     ],
 });
+
+// A broker group with an archive has no limit.
+function owedTable(brokers) {
+    const rows = brokers.filter(group => group.owedBytes > 0 && group.owedLimitBytes > 0);
+    return rows.length > 0 && table({
+        id: 'owed', title: t('cluster.owed'), rows, key: group => group.name,
+        columns: [
+            named('name'),
+            column('owedBytes', {number: bytes}),
+            {cell: group => bar(group.owedBytes / group.owedLimitBytes)},
+            column('owedLimitBytes', {number: bytes}),
+            column('owedFullTime', {cell: ({owedFullTime}) => owedFullTime && exactTime(owedFullTime)}),
+        ],
+    });
+}
+
+function holderCell({kind, group}) {
+    if (!group)
+        return t(`holder.${kind}`);
+    return h('.inline', name(group, path`/groups/${group}`), kind === 'trial' && tag(t('holder.trial')));
+}
+
+function holdersTable(brokers) {
+    const rows = brokers.flatMap(group => group.owedHolders.map(row => ({...row, name: group.name})));
+    return rows.length > 0 && table({
+        id: 'holders', title: t('cluster.holders'), rows, command: command`listHolders`,
+        key: row => `${row.name} ${row.kind} ${row.group} ${row.topic}`,
+        columns: [
+            named('name'),
+            column('holder', {value: row => row.group ?? t(`holder.${row.kind}`), cell: holderCell}),
+            named('topic'),
+            column('heldMessages', {number: count, value: row => row.messages}),
+            column('owedBytes', {number: bytes, value: row => row.bytes}),
+            column('giveUp', {grow: true, value: row => row.command, cell: row => name(row.command)}),
+        ],
+    });
+}
 
 function archivesTable(brokers) {
     const rows = brokers.filter(group => Number.isFinite(group.archiveBytes));

@@ -41,6 +41,8 @@ def console_problems() -> dict[str, list[str]]:
 
 def with_placeholders(template: str) -> str:
     """Turns {{ $labels.broker }} into `<broker>`, and {{ $value | humanize }} into `<value>`."""
+    for name, text in (("holder", make_rules.HOLDER), ("time", make_rules.FULL_TIME), ("command", make_rules.GIVE_UP)):
+        template = template.replace(text, f"`<{name}>`")
     return re.sub(r"\{\{[^$]*\$(?:labels\.)?(\w+).*?}}", r"`<\1>`", template)
 
 

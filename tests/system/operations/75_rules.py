@@ -36,6 +36,13 @@ def slow(name, limit):
             f'{name}_bucket{{le="+Inf"}}': everything}
 
 
+def owed(owed_bytes, full_time):
+    """The alert names only the first holder: the other has less than half of its bytes."""
+    return {"ledgermq_owed_bytes": owed_bytes, "ledgermq_owed_limit_bytes": "100+0x50", "ledgermq_owed_full_timestamp_seconds": full_time,
+            'ledgermq_holder_bytes{kind="group",group="billing",topic="Orders"}': "2048+0x50",
+            'ledgermq_holder_bytes{kind="operator",topic="%DLQ%billing"}': "1023+0x50"}
+
+
 def disk(limit):
     return {"ledgermq_disk_used_bytes": fault(limit, limit + 1), "ledgermq_disk_bytes": "100+0x50"}
 
@@ -82,6 +89,7 @@ CASES = {
     "DiskSlow": (slow("ledgermq_fsync_seconds", 0.1), 25, 46),
     "UnreadDeleted": ({"ledgermq_unread_deleted_age_seconds": "_x20 0+60x70"}, 20, 80),
     "ForcedDeletion": ({"ledgermq_forced_deletions_total": "0+0x19 1+0x30"}, 20, 36),
+    "OwedFillsDisk": (owed(fault(49, 50), "0+0x50"), 25, 40),
     "UnreadHoldsLog": ({'ledgermq_retention_blocked{cause="unread"}': fault(0, 1), 'ledgermq_retention_blocked{cause="linked"}': "1+0x50"}, 21, 40),
     "RetentionBlocked": ({'ledgermq_retention_blocked{cause="linked"}': fault(0, 1), 'ledgermq_retention_blocked{cause="unread"}': "1+0x50"}, 25, 40),
     "CatchUpBlocked": ({"ledgermq_catch_up_blocked": fault(0, 1)}, 21, 40),
@@ -103,6 +111,8 @@ CASES = {
 }
 # Alerts that have a second cause.
 SECOND_CASES = {"ArchiveDamaged": ({"ledgermq_archive_losses": fault(0, 1)}, 20, 41),
+                # From minute 20 on less than a week is left, and in minute 40 the growth ends.
+                "OwedFillsDisk": (owed("1+0x50", "605970+0x39 0+0x9"), 25, 40),
                 "RoutesMissing": ({'ledgermq_nameserver_topics{namespace="mq",instance="a-namesrv-0"}': "50+0x50",
                                    'ledgermq_nameserver_topics{namespace="mq",instance="b-namesrv-0"}': "20+0x50",
                                    'ledgermq_nameserver_topics{namespace="mq",instance="b-namesrv-1"}': fault(20, 19)}, 25, 40)}
@@ -136,10 +146,33 @@ def thresholds(root):
         assert done.returncode == 0, done.stdout
 
 
+def owed_alert_names_holder_date_and_command(root):
+    alert = next(a for a in make_rules.alerts() if a.name == "OwedFillsDisk")
+    commands = {("group", "billing", "Orders"): "group reset 'billing' --topic 'Orders' --to end",
+                ("operator", "", "%DLQ%billing"): "topic delete '%DLQ%billing' --discard",
+                ("policy", "", "Audit"): "topic alter 'Audit' --retention TIME --discard"}
+    place = {"cluster": "c", "broker": "b"}
+    holders = [place | {"kind": kind, "topic": topic} | ({"group": group} if group else {}) for kind, group, topic in commands]
+    series = [("ledgermq_owed_full_timestamp_seconds", place, 86400), *(("ledgermq_holder_bytes", labels, 2048) for labels in holders)]
+    expected = [{"exp_labels": labels, "exp_annotations": {
+        "summary": f"Unread messages fill the disk of b: {group + ' / ' if group else ''}{topic} holds 2kiB",
+        "description": "Sends to their topics stop at this time, if they grow: 1970-01-02 00:00:00 +0000 UTC. "
+                       f"Let them be consumed, enlarge the disk, or give them up: mqadmin {command}"}}
+        for labels, ((_, group, topic), command) in zip(holders, commands.items(), strict=True)]
+    rule = {"alert": alert.name, "expr": alert.expr, "annotations": dict(zip(("summary", "description"), alert.en, strict=True))}
+    test = {"input_series": [{"series": name + "{" + ",".join(f'{k}="{v}"' for k, v in labels.items()) + "}", "values": f"{value}+0x2"}
+                             for name, labels, value in series],
+            "alert_rule_test": [{"eval_time": "1m", "alertname": alert.name, "exp_alerts": expected}], "interval": "1m"}
+    Path(root, "rules.yml").write_text(json.dumps({"groups": [{"name": "owed", "rules": [rule]}]}))
+    Path(root, "test.yml").write_text(json.dumps({"rule_files": ["rules.yml"], "tests": [test]}))
+    done = subprocess.run(["promtool", "test", "rules", "test.yml"], cwd=root, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
 if __name__ == "__main__":
     tests = [("up_to_date", up_to_date)]
     if shutil.which("promtool"):
-        tests.append(("thresholds", thresholds))
+        tests += [("thresholds", thresholds), ("owed_alert_names_holder_date_and_command", owed_alert_names_holder_date_and_command)]
     else:
         print("SKIP alert thresholds: promtool is not installed (deploy/install-deps.sh promtool)")
     sys.exit(run(tests))

@@ -130,6 +130,10 @@ static void expect(const char *wanted)
     free(report.findings);
 }
 
+#define OWED(bytes, limit, full_ms) \
+    ",'owedBytes':'" #bytes "','owedLimitBytes':'" #limit "','owedFullTime':'" #full_ms "'"
+#define HOLDER(list) ",'owedHolders':'" list "'"
+
 static const struct {
     const char *more, *wanted;
 } figures[] = {
@@ -157,6 +161,23 @@ static const struct {
     {",'unreadDeletedMessages':'12','unreadDeletedTime':'999913600000'", ""},
     {",'forcedDeletionTime':'999999999000'", "warning forcedDeletion n2;"},
     {",'retentionBlocked':'unread','retentionBlockedBy':'group g'", "critical unreadHoldsLog n2 group g;"},
+    {OWED(511, 1024, 0) HOLDER("group,g,T,7,511"), ""},
+    {OWED(512, 1024, 0) HOLDER("group,g,T,7,512"),
+     "warning owedHigh n2 512 bytes 1.0 KiB;"
+     "warning heldByGroup n2 g T 7 512 bytes mqadmin group reset g --topic T --to end;"},
+    {OWED(1, 1024, 1000604800000), ""}, /* in a week */
+    {OWED(1, 1024, 1000604799999), "warning owedFillsDisk n2 1 bytes 1.0 KiB 2001-09-16 01:46 UTC;"},
+    {OWED(0, 0, 0), ""},
+    {OWED(9999, 0, 0) HOLDER("group,g,T,7,9999"), ""}, /* with an archive */
+    {OWED(9, 9, 0) HOLDER(
+         "trial,a|b,T,1,4;later,,T,1,1;group,g,T,x,1;operator,,%DLQ%g,2,3;policy,,U,3,2;group,g,V,1,1"),
+     "warning owedHigh n2 9 bytes 9 bytes;"
+     "warning heldByTrialGroup n2 a|b T 1 4 bytes mqadmin group reset 'a|b' --topic T --to end;"
+     "warning heldForOperator n2 %DLQ%g 2 3 bytes mqadmin topic delete %DLQ%g --discard;"
+     "warning heldByTopic n2 U 3 2 bytes mqadmin topic alter U --retention TIME --discard;"},
+    {",'retentionBlocked':'unread','retentionBlockedBy':'g'" OWED(9, 9, 1) HOLDER("group,g,%LMQ%$x,1,9"),
+     "critical unreadHoldsLog n2 g;"
+     "warning heldByGroup n2 g %LMQ%$x 1 9 bytes mqadmin releaseReader -g g -t '%LMQ%$x';"},
     {",'retentionBlocked':'replica','retentionBlockedBy':'n1'", "warning replicaHoldsLog n2 n1;"},
     {",'retentionBlocked':'linked'", "warning backupHoldsLog n2;"},
     {",'retentionBlocked':'otherFiles'", "warning otherFilesFillDisk n2;"},
@@ -204,6 +225,10 @@ START_TEST(what_the_leader_says_of_its_followers)
     expect("warning fewVoters 2;");
     set_leader("", ",'damaged':'a segment'");
     expect("critical damaged n0 a segment;");
+    set_leader("", ",'level':20");
+    expect("note oldRetention 20;");
+    set_leader("", ",'level':21");
+    expect("");
 }
 END_TEST
 

@@ -98,6 +98,22 @@ START_TEST(deletions_are_problems_for_a_day)
 }
 END_TEST
 
+START_TEST(owed_messages_are_a_problem_a_week_before_sends_stop)
+{
+    node.info.owed_bytes = 49;
+    node.info.owed_limit_bytes = 100;
+    node.info.owed_full_ms = (int64_t)clock_wall_ms() + 169 * INT64_C(3600000);
+    ck_assert(!is_found("owedFillsDisk"));
+    node.info.owed_full_ms -= 2 * INT64_C(3600000);
+    ck_assert(is_found("owedFillsDisk"));
+    node.info.owed_full_ms = 0;
+    node.info.owed_bytes = 50;
+    ck_assert(is_found("owedFillsDisk"));
+    node.info.retention_blocked = STR("unread");
+    ck_assert(!is_found("owedFillsDisk") && is_found("unreadHoldsLog"));
+}
+END_TEST
+
 START_TEST(a_certificate_that_is_not_taken)
 {
     ck_assert(!is_found("certificateNotReloaded") && !is_found("certificateExpires"));
@@ -247,6 +263,7 @@ int main(void)
     tcase_add_test(tc, a_certificate_that_is_not_taken);
     tcase_add_test(tc, a_loss_in_the_archive_is_a_problem_although_nobody_reads);
     tcase_add_test(tc, deletions_are_problems_for_a_day);
+    tcase_add_test(tc, owed_messages_are_a_problem_a_week_before_sends_stop);
     tcase_add_test(tc, an_audit_trail_that_is_not_written);
     tcase_add_test(tc, a_full_disk_is_not_over_when_its_broker_dies);
     tcase_add_loop_test(tc, less_comes_in_than_yesterday, 0, 5);
