@@ -237,9 +237,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     memset(known, 0, sizeof known);
     known_count = committed_count = 0;
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
     rig.is_one_turn = true;
-    level_look(&rig.f);
     if (rd_u8(&in) % 4 == 0)
         rig.settings.check_max = rig.settings.check_first_ms = 0;
     rig_settle();

@@ -109,9 +109,7 @@ static inline void make_index_cold(void)
 
 static inline void begin_at(uint32_t level, uint32_t queues)
 {
-    rig_begin();
-    rig.members_level = level;
-    level_look(&rig.f);
+    rig_begin_at(level);
     force_queues(queues);
 }
 

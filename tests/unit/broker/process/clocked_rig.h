@@ -147,14 +147,11 @@ static inline void begin_clocked_at(uint32_t level, uint32_t queues)
     pause_clock();
     paused_clock.wall = (struct timespec){.tv_sec = 1800000000};
     paused_clock.monotonic = (struct timespec){.tv_sec = paused_clock.monotonic.tv_sec + 100};
-    rig_begin();
+    rig_begin_at(level);
     rig.advance_clock = move_clock;
     rig.client_ops = &ops;
     rig.conn_id = 1;
     rig.other_up = true;
-    rig.members_level = level;
-    level_look(&rig.f);
-    rig_settle();
     force_queues(queues);
 }
 

@@ -6,6 +6,7 @@
 #ifndef TESTS_UNIT_FRONT_RIG_H
 #define TESTS_UNIT_FRONT_RIG_H
 
+#include "broker/pipeline/replica/level.h"
 #include "tests/lib/hang_guard.h"
 #include "tests/unit/broker/process/rig_client.h"
 
@@ -92,13 +93,14 @@ static inline void rig_start_modules(void)
     rig.f.raise = rig_raise;
 }
 
-/* A replica with an empty state that knows no leader. */
+/* A replica with an empty state that knows no leader. When it leads, it raises the level to the newest. */
 static inline void rig_open(void)
 {
     struct state_opts opts = {.cache_blocks = 64};
     struct front *f = &rig.f;
     struct err err;
-    rig = (struct rig){.space = {.available = UINT64_C(1) << 40, .room = true}};
+    rig =
+        (struct rig){.space = {.available = UINT64_C(1) << 40, .room = true}, .members_level = LEVEL_NEWEST};
     conf_init(&rig.conf, settings_rows, settings_row_count, &rig.settings);
     ck_assert_int_eq(conf_set(&rig.conf, "rig", STR("brokerName"), STR("broker-a"), &err), 0);
     rig.log = malloc(LOG_BYTES_MAX);
@@ -123,12 +125,20 @@ static inline void rig_open(void)
     rig_start_modules();
 }
 
-/* A leader that serves, with its system topics. */
-static inline void rig_begin(void)
+/* A leader that serves at this feature level, with its system topics. */
+static inline void rig_begin_at(uint32_t level)
 {
     rig_open();
+    rig.members_level = level;
     rig_role(true, SELF);
     rig_settle();
+    ck_assert_uint_eq(state_level(rig.f.state), level);
+}
+
+/* The same at the newest level, as every real group is after its upgrade. */
+static inline void rig_begin(void)
+{
+    rig_begin_at(LEVEL_NEWEST);
 }
 
 static inline void rig_end(void)
@@ -154,6 +164,22 @@ static inline void rig_end(void)
     remoting_release(&rig.cmd);
     conf_release(&rig.conf);
     free(rig.log);
+}
+
+/* A test about an older level begins anew with this, in the place of its fixture's broker. */
+static inline void rig_restart_at(uint32_t level)
+{
+    rig_end();
+    rig_begin_at(level);
+}
+
+/* All replicas have been upgraded to a program that knows this level. */
+static inline void rig_upgrade_to(uint32_t level)
+{
+    rig.members_level = level;
+    level_look(&rig.f);
+    rig_settle();
+    ck_assert_uint_eq(state_level(rig.f.state), level);
 }
 
 /* ---- requests tests share ---- */

@@ -72,9 +72,6 @@ static void expect_for_unknown_user(int32_t code)
 
 START_TEST(a_stale_table_denies_no_call_for_another_group)
 {
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     front_propose_first_admin(&rig.f, (char[]){"admin"}, (char[]){"a long secret"}, false, rig_stored, NULL);
     rig_settle();
     rig.settings.authentication = true;

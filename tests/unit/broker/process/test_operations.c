@@ -170,9 +170,6 @@ END_TEST
 
 START_TEST(a_delayed_message_reports_its_own_queue)
 {
-    rig.members_level = LEVEL_AGENDA;
-    level_look(&rig.f);
-    rig_settle();
     to_send.properties = STR("DELAY\0013\2");
     send_now();
     ck_assert_int_eq(got.code, 0);

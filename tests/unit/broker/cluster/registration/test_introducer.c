@@ -21,7 +21,7 @@ static const struct answer {
 
 static const struct answer
     *about_first; /* to ABSENT_BROKERS; of the topic Last a broker group is always absent */
-static uint32_t looks_at_first, looks_at_last;
+static uint32_t looks_at_first, looks_at_last, looks_at_first_before_last;
 static uint64_t skipped_ms;
 
 /* How broker-b appears. It has the topic T, which the group "old" reads. */
@@ -84,6 +84,8 @@ struct str routing_group_of_replica(const struct routing *r, uint32_t index)
     return index == 0 && (peer == ONLY_IN_ROSTER || peer >= UP) ? STR("broker-b") : STR("");
 }
 
+#define LISTED_PEER "{brokerAddrTable:{\"broker-b\":{brokerAddrs:{0:\"127.0.0.1:1\"}}}}"
+
 /* Returns NULL for a timeout. */
 static const char *answer_about_peer(int32_t code)
 {
@@ -93,7 +95,7 @@ static const char *answer_about_peer(int32_t code)
     if (code == QUERY_TOPIC_CONSUME_BY_WHO)
         return peer == UP ? "{groupList:[\"old\"]}" : NULL;
     if (code == GET_BROKER_CLUSTER_INFO && (is_routed || peer == UP_WITHOUT_TOPIC))
-        return "{brokerAddrTable:{\"broker-b\":{brokerAddrs:{0:\"127.0.0.1:1\"}}}}";
+        return LISTED_PEER;
     return is_routed ? "{brokerDatas:[{brokerName:\"broker-b\",brokerAddrs:{0:\"127.0.0.1:1\"}}]}" : "{}";
 }
 
@@ -134,6 +136,8 @@ void caller_send(struct caller *c, struct remoting_out *out, const void *body, s
     if (str_is(remoting_str(&question, "topic"), "T")) {
         const char *answer = answer_about_peer(question.code);
         fn(arg, answer ? 0 : ERR_TIMEOUT, answer ? &(struct remoting_cmd){.body = str_of(answer)} : NULL);
+    } else if (question.code == GET_BROKER_CLUSTER_INFO) {
+        fn(arg, 0, &(struct remoting_cmd){.body = STR(LISTED_PEER)});
     } else if (question.code == ABSENT_BROKERS) {
         const struct answer *a = first ? about_first : &answers[last ? 0 : 1];
         fn(arg, a->failed,
@@ -141,32 +145,13 @@ void caller_send(struct caller *c, struct remoting_out *out, const void *body, s
     } else {
         looks_at_first += first;
         looks_at_last += last;
+        if (last)
+            looks_at_first_before_last = looks_at_first;
         fn(arg, 0, &(struct remoting_cmd){.code = RC_TOPIC_NOT_EXIST});
     }
     remoting_release(&question);
     buf_unref(frame);
 }
-
-/* A round begins at the first topic that needs one. Asking in vain would go on for as long as a topic is empty. */
-START_TEST(only_an_absent_broker_group_is_a_reason_to_ask_again)
-{
-    about_first = &answers[_i];
-    looks_at_first = looks_at_last = 0;
-    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "First", "readQueueNums", "1", "writeQueueNums", "1");
-    rig_settle();
-    rig_ask(2, UPDATE_AND_CREATE_TOPIC, "topic", "Last", "readQueueNums", "1", "writeQueueNums", "1");
-    rig_settle();
-    rig_expect(1, RC_SUCCESS);
-    rig_expect(2, RC_SUCCESS);
-    struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
-    for (uint32_t round = 1; round <= 3; round++) {
-        rig_until(looks_at_last == round);
-        ck_assert_uint_eq(looks_at_first, about_first->comes_again ? round : 1);
-        skipped_ms += 10000; /* more than the pause between rounds */
-    }
-    introducer_free(in);
-}
-END_TEST
 
 /* Timers follow the real clock, so each step is prompted. */
 static void pass_seconds(struct introducer *in, uint32_t seconds)
@@ -178,12 +163,26 @@ static void pass_seconds(struct introducer *in, uint32_t seconds)
     }
 }
 
-static void raise_level(void)
+/* A round begins at the first topic that needs one. Asking in vain would go on for as long as a topic is empty.
+ * The leader meets broker-b at the topic Last, and so looks at First once more for that group. */
+START_TEST(only_an_absent_broker_group_is_a_reason_to_ask_again)
 {
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
+    about_first = &answers[_i];
+    looks_at_first = looks_at_last = 0;
+    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "First", "readQueueNums", "1", "writeQueueNums", "1");
     rig_settle();
+    rig_ask(2, UPDATE_AND_CREATE_TOPIC, "topic", "Last", "readQueueNums", "1", "writeQueueNums", "1");
+    rig_settle();
+    rig_expect(1, RC_SUCCESS);
+    rig_expect(2, RC_SUCCESS);
+    struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
+    for (uint32_t seconds = 0; seconds < 1000 && looks_at_last < 4; seconds++)
+        pass_seconds(in, 1);
+    ck_assert_uint_ge(looks_at_last, 4);
+    ck_assert_uint_eq(looks_at_first_before_last, about_first->comes_again ? looks_at_last : 2);
+    introducer_free(in);
 }
+END_TEST
 
 /* T comes to this broker group, and its first message grows old. Returns the introducer of a later leader. */
 static struct introducer *add_topic(enum peer state)
@@ -214,7 +213,6 @@ static void expect_first_message(const char *group, bool is_delivered)
 
 START_TEST(a_peer_is_asked_however_late_it_returns)
 {
-    raise_level();
     struct introducer *in = add_topic((enum peer)_i);
     expect_first_message("meanwhile", peer != UNKNOWN);
     peer = UP;
@@ -227,7 +225,6 @@ END_TEST
 
 START_TEST(a_peer_that_has_answered_is_not_awaited_again)
 {
-    raise_level();
     introducer_free(add_topic((enum peer)_i));
     peer = UNREACHABLE;
     struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
@@ -241,7 +238,6 @@ START_TEST(a_peer_is_awaited_for_a_week)
 {
     const uint64_t day_ms = UINT64_C(24) * 3600 * 1000;
     rig.settings.reserved_hours = 1000;
-    raise_level();
     struct introducer *in = add_topic(ABSENT);
     peer = UNKNOWN;
     skipped_ms += 6 * day_ms;
@@ -257,8 +253,9 @@ END_TEST
 
 START_TEST(topics_from_before_the_upgrade_await_nobody)
 {
+    rig_restart_at(LEVEL_FIRST);
     force_queues(1);
-    raise_level();
+    rig_upgrade_to(LEVEL_NEWEST);
     struct introducer *in = add_topic(ONLY_IN_ROSTER);
     expect_first_message("new", false);
     introducer_free(in);
@@ -267,7 +264,6 @@ END_TEST
 
 START_TEST(old_topics_do_not_await_a_broker_group_that_is_being_added)
 {
-    raise_level();
     struct introducer *in = add_topic(UNKNOWN);
     peer = ONLY_IN_ROSTER;
     pass_seconds(in, 10);
@@ -280,7 +276,6 @@ START_TEST(a_second_absence_has_a_week_of_its_own)
 {
     const uint64_t day_ms = UINT64_C(24) * 3600 * 1000;
     rig.settings.reserved_hours = 1000;
-    raise_level();
     struct introducer *in = add_topic(ABSENT);
     peer = UP;
     pass_seconds(in, 10);

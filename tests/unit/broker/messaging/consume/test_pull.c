@@ -368,7 +368,8 @@ START_TEST(deleted_topic_under_a_held_pull)
         rig_ask_oneway(SEND_MESSAGE, SEND_FIELDS("T", "0", ""), NULL);
     rig_ask_oneway(SEND_MESSAGE, SEND_FIELDS("T", "1", ""), NULL);
     rig_settle();
-    rig_expect(1, RC_PULL_OFFSET_MOVED);
+    rig_expect(1, RC_PULL_RETRY_IMMEDIATELY);
+    ck_assert(str_is(rig_answer(1)->remark, "HISTORY_CHANGED"));
     ck_assert_int_eq(rig_number(1, "nextBeginOffset"), 0);
     rig_expect(2, RC_SUCCESS); /* from 0, as it wanted */
     ck_assert_int_eq(rig_number(2, "nextBeginOffset"), 1);

@@ -78,8 +78,6 @@ static void begin(void)
 {
     last = 0;
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     put_topic("3", "4");
     for (uint64_t i = 0; i < 100; i++)
         rig_store_at("T", 0, 1000 + i);

@@ -30,9 +30,6 @@ static void begin(void)
 {
     rig_begin();
     rig.other_up = true;
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     fill_to(SAFE);
 }
 

@@ -21,9 +21,6 @@ static struct delay_levels levels;
 static void begin(void)
 {
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     ck_assert_int_eq(delay_levels_read("1s 5s 2m 1h 3d", &levels, NULL), 0);
 }
 

@@ -97,9 +97,7 @@ START_TEST(what_earlier_releases_stored_keeps_its_meaning)
     store_many(PROP_DISPATCH, "%LMQ%", 1, 1, clock_wall_ms());
     succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "%LMQ%old"));
     succeeds(call(SEND_MESSAGE, SEND_FIELDS("%LMQ%old", "0", "")));
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
+    rig_upgrade_to(LEVEL_NEWEST);
     ck_assert_uint_eq(counts().queues, 0);
     ck_assert_int_eq(ask_offset(GET_MAX_OFFSET, "%LMQ%old"), 1);
     refused(try_send(TO("%LMQ%old")), "ordinary topic");

@@ -6,9 +6,6 @@
 static void begin(void)
 {
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     rig_ask(500, MIGRATION_CHANGE, "action", "begin", "source", "s", "position", "0", "positionBase", "100");
     rig_settle();
     rig_expect(500, RC_SUCCESS);

@@ -54,9 +54,6 @@ static inline void pop_rig_begin(void)
 {
     rig_begin();
     rig.other_up = true;
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     expect(RC_SUCCESS, UPDATE_AND_CREATE_TOPIC, NULL, "topic", "T", "readQueueNums", "4", "writeQueueNums",
            "4");
     put_group("\"consumeEnable\":true");

@@ -114,11 +114,8 @@ END_TEST
 
 START_TEST(a_heartbeat_stores_no_filter_at_an_older_level)
 {
+    rig_restart_at(LEVEL_READERS - 1);
     rig.other_up = true;
-    rig.members_level = LEVEL_READERS - 1;
-    level_look(&rig.f);
-    rig_settle();
-    ck_assert_uint_eq(state_level(rig.f.state), LEVEL_READERS - 1);
     expect(RC_SUCCESS, UPDATE_AND_CREATE_TOPIC, NULL, "topic", "T", "readQueueNums", "1", "writeQueueNums",
            "1");
     rig_consumer("CLUSTERING", "CONSUME_POP", "y", 1);

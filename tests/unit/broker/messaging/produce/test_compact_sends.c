@@ -33,14 +33,6 @@ static void send_all(void)
     rig_settle();
 }
 
-static void raise_level(void)
-{
-    rig.members_level = LEVEL_COMPACT;
-    level_look(&rig.f);
-    rig_settle();
-    ck_assert_uint_eq(state_level(rig.f.state), LEVEL_COMPACT);
-}
-
 static struct index_row row_at(uint64_t offset)
 {
     struct index_row row;
@@ -54,7 +46,7 @@ static void begin(void)
 {
     begin_clocked_at(LEVEL_COMPACT - 1, 1);
     send_all();
-    raise_level();
+    rig_upgrade_to(LEVEL_COMPACT);
     send_all();
 }
 
@@ -146,7 +138,7 @@ START_TEST(a_batch_repeated_after_the_upgrade_gets_the_ids_of_the_first)
     struct migration_state *migration = (struct migration_state *)state_migration(rig.f.state);
     migration->position_base = (uint64_t)_i << 40;
     char *first = send_batch_once("1");
-    raise_level();
+    rig_upgrade_to(LEVEL_COMPACT);
     char *second = send_batch_once("0");
     migration->position_base = 0;
     ck_assert_uint_eq(strlen(first), 2 * MESSAGE_ID_CHARS + 1);
@@ -211,7 +203,7 @@ START_TEST(a_batch_that_starts_over_is_delivered_as_it_was_sent)
     begin_clocked_at(LEVEL_COMPACT - 1, 1);
     ask_batch(_i);
     succeeds(await_answer());
-    raise_level();
+    rig_upgrade_to(LEVEL_COMPACT);
     ask_batch(_i);
     ck_assert_uint_eq(rig.pending_count, 1);
     rig_role(true, SELF);

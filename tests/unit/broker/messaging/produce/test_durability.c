@@ -17,8 +17,6 @@ static void put_topic(const char *attributes, int32_t code)
 static void begin(void)
 {
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     put_topic("", RC_SUCCESS);
 }
 
@@ -88,8 +86,7 @@ END_TEST
 
 START_TEST(older_programs_get_no_lazy_entry)
 {
-    rig_end();
-    rig_begin();
+    rig_restart_at(LEVEL_FIRST);
     rig.settings.flush_disk_type = ASYNC_FLUSH;
     send_one(1, "");
     rig_settle();

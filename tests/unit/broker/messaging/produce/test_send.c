@@ -241,6 +241,7 @@ static const char *const later[] = {"TRAN_MSG\x01true\x02", "DELAY\0012\002"};
 /* Some of its brokers run a version that would not know what to do with the entry. */
 START_TEST(what_a_group_does_not_know_yet_is_refused)
 {
+    rig_restart_at(LEVEL_FIRST);
     send_one(1, "T", "0", later[_i]);
     rig_expect(1, RC_SERVICE_NOT_AVAILABLE);
     ck_assert_uint_eq(rig.pending_count, 0);
@@ -401,9 +402,6 @@ END_TEST
 START_TEST(a_batch_is_not_parked)
 {
     static const char *const properties[] = {"TRAN_MSG\x01true\x02", "DELAY\0012\002", "TAGS\x01t\x02"};
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     for (int i = 0; i < 3; i++) {
         struct bld b = bld_of(1u << 20);
         put_element(&b, "part", 0);

@@ -14,9 +14,7 @@ static void put_topic(const char *name)
 static void begin_turn_at(uint32_t level)
 {
     pause_clock();
-    rig_begin();
-    rig.members_level = level;
-    level_look(&rig.f);
+    rig_begin_at(level);
     put_topic("T");
     put_topic("U");
     rig.is_one_turn = true;

@@ -149,8 +149,6 @@ END_TEST
 
 START_TEST(a_reset_ends_what_was_in_flight_and_stuck)
 {
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     rig.settings.stuck_after_ms = 1;
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "*", 1);
     commit("1");
@@ -170,9 +168,6 @@ END_TEST
 START_TEST(a_half_message_is_given_to_no_consumer)
 {
     char id[MESSAGE_ID_CHARS + 1];
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     ck_assert_int_eq(ask(SEND_MESSAGE, SEND_FIELDS("T", "0", "TRAN_MSG\1true\2")), RC_SUCCESS);
     ck_assert(str_copy(remoting_str(rig_answer(1), "msgId"), id, sizeof id));
     ck_assert_int_eq(ask(CONSUME_MESSAGE_DIRECTLY, "consumerGroup", "g", "clientId", "c", "msgId", id),
@@ -296,8 +291,6 @@ START_TEST(retention_changes_quiet_topics_too)
 {
     static const char filler[70000]; /* the log forgets in steps of 64 KiB */
     rig_store_body("T", 1, 2000, (struct str){filler, sizeof filler});
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     ask(UPDATE_AND_CREATE_TOPIC, "topic", "V", "readQueueNums", "1", "writeQueueNums", "1", "perm", "6");
     ck_assert_str_eq(page(""), "!TUV");
     Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;

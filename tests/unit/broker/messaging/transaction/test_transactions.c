@@ -25,8 +25,6 @@
 static void begin(void)
 {
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     rig.settings.check_first_ms = rig.settings.check_interval_ms = 3600000;
     rig_settle();
     rig_ask(500, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));

@@ -69,7 +69,6 @@ static void make_first_admin(void)
 static void begin_without_users(bool closed)
 {
     rig_open();
-    rig.members_level = LEVEL_NEWEST;
     rig_role(true, SELF);
     rig_settle();
     if (closed) {

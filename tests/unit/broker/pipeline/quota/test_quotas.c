@@ -50,7 +50,6 @@ static void set_quota(const char *subject, const char *bytes, const char *connec
 static void begin(void)
 {
     rig_open();
-    rig.members_level = LEVEL_NEWEST;
     rig_role(true, SELF);
     rig_settle();
     set_quota("Topic:T", "1", "0", RC_SUCCESS);

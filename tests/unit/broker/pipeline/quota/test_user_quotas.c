@@ -46,7 +46,6 @@ static void begin(void)
 {
     static const struct account_source files = {.find = find_account};
     rig_open();
-    rig.members_level = LEVEL_NEWEST;
     rig_role(true, SELF);
     rig_settle();
     rig.settings.authentication = true;

@@ -9,7 +9,8 @@
 
 static void begin(void)
 {
-    rig_begin();
+    rig_begin_at(LEVEL_FIRST);
+    rig.members_level = 0;
     rig.f.state->level = 0;
     rig.proposed = 0;
 }

@@ -53,8 +53,6 @@ static void begin(void)
 {
     last = 0;
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     put_topic();
     heartbeat("x", STICKY);
 }

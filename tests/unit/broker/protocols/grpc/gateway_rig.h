@@ -171,18 +171,10 @@ static inline uint64_t failed_calls(void)
 
 /* ---- the broker ---- */
 
-static inline void raise_level(void)
-{
-    rig.other_up = true;
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    settle();
-}
-
 /* Creates or changes group g. `members` is JSON as for quoted. */
 static inline void put_group(const char *members)
 {
-    raise_level();
+    rig.other_up = true;
     rig_again(1);
     rig_ask_body(1, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, str_of(quoted("{'groupName':'g',%s}", members)),
                  NULL);
@@ -194,7 +186,7 @@ static inline void put_group(const char *members)
 /* Stores a half message, so that the topic has an open transaction. */
 static inline void open_transaction(const char *topic)
 {
-    raise_level();
+    rig.other_up = true;
     rig_again(1);
     rig_ask(1, SEND_MESSAGE,
             SEND_FIELDS_OF(topic, topic, "0", quoted("TRAN_MSG\1true\2PGROUP\1%s\2", topic)));
@@ -409,18 +401,23 @@ static void keep_warning(void *arg, enum log_level level, const char *line)
         snprintf(last_warning, sizeof last_warning, "%s", line);
 }
 
-static void open_gateway(void)
+static void open_gateway_at(uint32_t level)
 {
     log_set_sink(keep_warning, NULL);
     pause_clock();
     skip_time(3600000); /* The machine may have just started. */
-    rig_begin();
+    rig_begin_at(level);
     open_pipeline();
     rig.settings.grpc_port = 8081;
     struct err err;
     ck_assert_int_eq(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, NULL, &messaging, &err), 0);
     app = new_sdk("app@1", APP_IP);
     settle();
+}
+
+static void open_gateway(void)
+{
+    open_gateway_at(LEVEL_NEWEST);
 }
 
 /* It takes the broker's own steps of a shutdown, with whatever the test has left unfinished. */

@@ -90,7 +90,7 @@ START_TEST(test_each_type_of_message_has_the_properties_of_rocketmq)
                                           {"TRANSACTION", "TRAN_MSG\1true\2PGROUP\1T\2"},
                                           {"LITE", "__LITE_TOPIC\1chat\2"},
                                           {"PRIORITY", "_SYS_MSG_PRIORITY_\0010\2"}};
-    raise_level();
+    rig.other_up = true;
     for (size_t i = 0; i < COUNT(rows); i++) {
         start_send(&app, message_of_type((Mq__MessageType)(i + 1)));
         if (i + 1 == MQ__MESSAGE_TYPE__LITE)
@@ -136,7 +136,7 @@ START_TEST(test_a_key_is_placed_among_the_writable_queues_of_all_broker_groups)
         rig.settings.grpc_placement = PLACEMENT_PROXY_CLUSTER;
         message->system_properties->message_group = bytes_of("chat");
     }
-    raise_level();
+    rig.other_up = true;
     struct grpc_call *call = start_send(&app, message);
     answer_route_with(near ? near : far, near ? far : NULL);
     struct sent *sent = take(placements[_i / 2].goes_far ? &to_groups : &to_pipeline, SEND_MESSAGE_V2);
@@ -149,7 +149,7 @@ END_TEST
 START_TEST(test_a_message_group_needs_no_route_if_it_is_placed_within_one_broker_group)
 {
     rig.settings.grpc_placement = _i ? PLACEMENT_PROXY_LOCAL : PLACEMENT_MODULO;
-    raise_level();
+    rig.other_up = true;
     start_send(&app, message_of_type(MQ__MESSAGE_TYPE__FIFO));
     expect_fields(take(&to_pipeline, SEND_MESSAGE_V2), FIELD_CHOSEN_QUEUE, NULL);
 }
@@ -241,12 +241,16 @@ START_TEST(test_a_wrong_message_never_reaches_the_pipeline)
 }
 END_TEST
 
+static void open_gateway_before_pop(void)
+{
+    open_gateway_at(LEVEL_POP - 1);
+}
+
 START_TEST(test_a_fifo_send_waits_for_the_level_that_keeps_its_order)
 {
     expect_code(start_send(&app, message_of_type(MQ__MESSAGE_TYPE__FIFO)), HA_NOT_AVAILABLE);
     rig.other_up = true;
-    rig.members_level = LEVEL_POP;
-    level_look(&rig.f);
+    rig_upgrade_to(LEVEL_POP);
     settle();
     store(message_of_type(MQ__MESSAGE_TYPE__FIFO), OFFSET_ID);
 }
@@ -469,7 +473,6 @@ int main(void)
     tcase_add_test(tc, test_the_route_of_the_template_places_no_key);
     tcase_add_test(tc, test_a_refusal_keeps_its_cause_and_gets_the_status_that_sdks_expect);
     tcase_add_test(tc, test_a_wrong_message_never_reaches_the_pipeline);
-    tcase_add_test(tc, test_a_fifo_send_waits_for_the_level_that_keeps_its_order);
     tcase_add_test(tc, test_the_lower_of_two_settings_limits_a_delay);
     tcase_add_test(tc, test_a_batch_is_stored_whole_with_consecutive_offsets);
     tcase_add_test(tc, test_one_message_that_does_not_fit_refuses_its_batch);
@@ -478,5 +481,12 @@ int main(void)
     tcase_add_test(tc, test_a_check_back_reaches_the_stream_of_its_producer);
     tcase_add_test(tc, test_a_recall_goes_to_the_broker_group_of_its_handle);
     tcase_add_test(tc, test_a_recall_that_fails_names_the_cause);
-    return run_tcase("producer calls", tc);
+    TCase *older = tcase_create("older level");
+    tcase_set_timeout(older, 60);
+    tcase_add_checked_fixture(older, open_gateway_before_pop, close_gateway);
+    tcase_add_test(older, test_a_fifo_send_waits_for_the_level_that_keeps_its_order);
+    Suite *suite = suite_create("producer calls");
+    suite_add_tcase(suite, tc);
+    suite_add_tcase(suite, older);
+    return rig_main(suite);
 }

@@ -62,9 +62,6 @@ static uint32_t rows_of(const char *name)
 static void begin(void)
 {
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
 }
 
 static void send_from(const char *group, const char *properties)

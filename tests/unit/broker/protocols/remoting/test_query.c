@@ -23,11 +23,6 @@ static void begin(void)
     rig_begin();
     rig_ask(500, SEND_MESSAGE, SEND_FIELDS("T", "1", ""));
     rig_settle();
-    rig_ask(501, QUERY_MESSAGE, QUERY("k", "1", "0", "1"));
-    rig_expect(501, RC_NOT_SUPPORTED);
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
     store("KEYS\1k\2UNIQ_KEY\1id\2", 10, STR("a"));
     store("KEYS\1id k\2", 20, STR("b"));
     store("KEYS\1k k\2", 30, STR("c"));
@@ -54,6 +49,16 @@ static void expect(const char *letters)
     ck_assert(!*next_page || str_starts(a->remark, "the search has reached its limit"));
     rig_again(1);
 }
+
+START_TEST(an_older_level_has_no_index)
+{
+    rig_restart_at(LEVEL_FIRST);
+    rig_ask(500, SEND_MESSAGE, SEND_FIELDS("T", "1", ""));
+    rig_settle();
+    rig_ask(501, QUERY_MESSAGE, QUERY("k", "1", "0", "1"));
+    rig_expect(501, RC_NOT_SUPPORTED);
+}
+END_TEST
 
 START_TEST(by_key_id_and_time)
 {
@@ -190,6 +195,7 @@ int main(void)
     TCase *t = tcase_create("query");
     tcase_add_checked_fixture(t, begin, rig_end);
     tcase_set_timeout(t, 60);
+    tcase_add_test(t, an_older_level_has_no_index);
     tcase_add_test(t, by_key_id_and_time);
     tcase_add_test(t, pages_do_not_shift_when_more_comes);
     tcase_add_test(t, large_messages_end_a_page);

@@ -283,8 +283,6 @@ static void begin(void)
     uint32_t n;
     rig_begin();
     rig.other_up = true;
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
     rig_ask(500, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
     rig_settle();
     rig_expect(500, RC_SUCCESS);

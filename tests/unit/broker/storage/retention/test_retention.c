@@ -47,10 +47,8 @@ static void make_it_half_past_noon(void)
 static void begin(void)
 {
     make_it_half_past_noon();
-    rig_begin();
     /* These messages are from before an upgrade, so their store times count. */
-    rig.members_level = LEVEL_RETENTION - 1;
-    level_look(&rig.f);
+    rig_begin_at(LEVEL_RETENTION - 1);
     rig.members = (struct dl_members){.count = 2, .id = {SELF, OTHER}, .voter = {true, true}};
     rig.match = UINT64_MAX - 1;
     rig.other_up = true;

@@ -367,7 +367,7 @@ END_TEST
 
 static void require_users(void)
 {
-    raise_level();
+    rig.other_up = true;
     rig.settings.authentication = true;
     rig.f.admission = admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
     admission_guard(&rig.f, rig.m.audit, rig.m.dispatch);

@@ -16,13 +16,6 @@
     } while (0)
 #define attributes() (state_topic(rig.f.state, STR("T"))->attributes)
 
-static void raise_level(void)
-{
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
-}
-
 static bool has(struct str text, const char *part)
 {
     return memmem(text.p, text.len, part, strlen(part)) != NULL;
@@ -82,8 +75,7 @@ END_TEST
 
 START_TEST(attributes_stay_unless_they_are_named)
 {
-    if (_i)
-        raise_level();
+    rig_restart_at(_i ? LEVEL_NEWEST : LEVEL_FIRST);
     expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes", "+durability=strict");
     expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "perm", "4");
     expect(0, UPDATE_AND_CREATE_TOPIC_LIST,
@@ -106,7 +98,6 @@ END_TEST
 
 START_TEST(two_changes_at_once_both_hold)
 {
-    raise_level();
     rig_ask(2, UPDATE_AND_CREATE_TOPIC, "topic", "T", "attributes", "+durability=strict");
     rig.conn_id++;
     expect(0, UPDATE_AND_CREATE_TOPIC, "", "topic", "T", "attributes", "+deduplicate=true");
@@ -117,6 +108,7 @@ END_TEST
 
 START_TEST(older_replicas_get_no_new_entries)
 {
+    rig_restart_at(LEVEL_FIRST);
     uint32_t before = rig.proposed;
     expect(RC_NOT_SUPPORTED, UPDATE_BROKER_CONFIG, "traceOn=false", NULL);
     expect(RC_NOT_SUPPORTED, UPDATE_AND_GET_GROUP_FORBIDDEN, "", "topic", "T", "group", "g", "readable",
@@ -141,7 +133,6 @@ static const struct {
 
 START_TEST(a_refused_setting_changes_nothing)
 {
-    raise_level();
     expect(refusals[_i].code, UPDATE_BROKER_CONFIG, refusals[_i].body, NULL);
     ck_assert(has(rig_answer(1)->remark, refusals[_i].reason));
     ck_assert(rig.settings.trace_on);
@@ -150,7 +141,6 @@ END_TEST
 
 START_TEST(a_replica_keeps_its_own_value)
 {
-    raise_level();
     rig.settings.reserved_hours = 5;
     expect(0, UPDATE_BROKER_CONFIG, "fileReservedTime=6", NULL);
     expect(0, UPDATE_BROKER_CONFIG, "fileReservedTime=7\ndeleteWhen=01;02", NULL);
@@ -165,7 +155,6 @@ END_TEST
 
 START_TEST(a_ban_is_lifted_or_goes_with_its_topic_or_group)
 {
-    raise_level();
     expect(RC_TOPIC_NOT_EXIST, UPDATE_AND_GET_GROUP_FORBIDDEN, "", "topic", "T", "group", "g", "readable",
            "false");
     expect(0, SEND_MESSAGE, "hi", SEND_FIELDS("T", "0", ""));

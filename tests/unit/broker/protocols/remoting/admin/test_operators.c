@@ -17,9 +17,6 @@ struct place {
 static void begin(void)
 {
     rig_begin();
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
 }
 
 /* A half message of a producer group; where it lies. */
