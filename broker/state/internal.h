@@ -286,6 +286,7 @@ struct state {
     uint64_t pop_filters_bytes;
     struct light_store light;
     struct known_readers readers;
+    struct claim_mark *claim_marks; /* a hash table */
     struct peer_groups peer_groups;
     struct retention_state retention;
     struct receipt_row *receipts;                  /* a hash table */

@@ -193,6 +193,7 @@ static void join_consumer(const struct client_handlers *handlers, const struct j
         member_copies_on_heartbeat(handlers->member_copies, g, who, list);
     }
     front_want_group(f, name, !model.broadcasting);
+    reader_tracker_on_group(handlers->reader_tracker, name);
     note_readers(handlers, g, who, with_subscriptions ? list : NULL);
     if (with_subscriptions && !model.broadcasting)
         note_pop_filters(handlers, g, who, list, subscriptions_digest(g, who) == old_digest);

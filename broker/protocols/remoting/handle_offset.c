@@ -7,6 +7,7 @@
 #include "broker/messaging/consume/gather.h"
 #include "broker/messaging/consume/guard.h"
 #include "broker/messaging/consume/pop_progress.h"
+#include "broker/messaging/consume/pull.h"
 #include "broker/messaging/consume/rewind.h"
 #include "broker/messaging/consume/young.h"
 #include "broker/messaging/lite/lite.h"
@@ -20,6 +21,7 @@
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/archive/archive.h"
 #include "broker/state/leases/leases.h"
+#include "broker/storage/retention/reader_tracker.h"
 #include "broker/storage/retention/retention.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -353,6 +355,8 @@ void handle_offset_update(struct request *req)
         reply_guarded(req, &q, group, offset);
     } else {
         retention_note_consumer(handlers->retention, group, &req->client);
+        reader_tracker_on_commit(handlers->pulling->reader_tracker, group,
+                                 state_topic(handlers->f->state, q.topic));
         struct offset_name name = {group, q.topic, (uint32_t)q.queue_id};
         struct rewind_reader reader;
         bool is_current = !rewind_find_reader(handlers->f, handlers->gather, req->kept, &name, &reader) ||

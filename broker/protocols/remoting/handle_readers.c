@@ -7,6 +7,8 @@
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/light/config.h"
 #include "broker/state/light/light.h"
+#include "broker/state/readers/claim_marks.h"
+#include "broker/storage/retention/claims.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
@@ -17,7 +19,7 @@
 struct reader_list {
     struct answer answer;
     char topic[TOPIC_NAME_MAX + 1], group[GROUP_NAME_MAX + 1]; /* Empty matches all. */
-    bool only_unread;
+    bool only_unread, with_offsets;
     uint64_t count;
 };
 
@@ -45,29 +47,81 @@ static uint64_t count_unread(const struct state *s, const struct known_reader *r
     return count;
 }
 
-static void write_reader(struct reader_list *l, const struct known_reader *r)
+static uint64_t count_uncommitted(const struct state *s, const struct progress *p)
 {
-    const struct admin_handlers *handlers = l->answer.user;
+    struct str topic = str_of(p->topic->name);
+    uint64_t count = 0, min, max, offset;
+    for (uint32_t i = 0; state_queue_bounds(s, topic, i, &min, &max) == 0; i++)
+        count += max - (state_offset(s, p->group, topic, i, &offset) == 0 ? MIN(MAX(offset, min), max) : min);
+    return count;
+}
+
+/* `t` is NULL for a plain light queue. */
+static struct str topic_of(const struct reader_id *id, const struct topic *t)
+{
+    return t ? str_of(t->name) : id->light_queue;
+}
+
+static bool is_selected(const struct reader_list *l, const struct reader_id *id, const struct topic *t)
+{
+    return (!l->topic[0] || str_is(topic_of(id, t), l->topic)) &&
+           (!l->group[0] || str_is(id->group, l->group));
+}
+
+static void write_row(struct reader_list *l, const struct reader_id *id, const struct topic *t,
+                      const char *kind, uint64_t unread, uint64_t expiry_ms)
+{
     const struct front *f = l->answer.f;
-    const struct topic *t = r->id.topic_uid != 0 ? state_topic_by_uid(f->state, r->id.topic_uid) : NULL;
-    struct str topic = t ? str_of(t->name) : r->id.light_queue;
-    if (r->members || reader_is_release_mark(r) || (l->topic[0] && !str_is(topic, l->topic)) ||
-        (l->group[0] && !str_is(r->id.group, l->group)) || reader_tracker_is_redundant(f->state, r))
-        return;
-    uint64_t unread = count_unread(f->state, r, t);
     if ((l->only_unread && unread == 0) || l->count++ >= LISTED_MAX)
         return;
+    enum claim_reason reason = claim_reason_of(f, id->group, t);
     struct jw *w = &l->answer.w;
     jw_object(w);
     jw_put_cstr(w, "broker", f->settings->broker_name);
-    jw_put_cstr(w, "kind", kind_of(&r->id));
-    jw_put_str(w, "group", r->id.group);
-    jw_put_str(w, "topic", topic);
-    jw_put_str(w, "liteTopic", t ? r->id.light_queue : STR(""));
-    jw_put_str(w, "clientId", r->id.client);
+    jw_put_cstr(w, "kind", kind);
+    jw_put_str(w, "group", id->group);
+    jw_put_str(w, "topic", topic_of(id, t));
+    jw_put_str(w, "liteTopic", t ? id->light_queue : STR(""));
+    jw_put_str(w, "clientId", id->client);
     jw_put_u64(w, "unread", unread);
-    jw_put_u64(w, "expiryTime", reader_tracker_expiry_ms(handlers->reader_tracker, r));
+    jw_put_u64(w, "expiryTime", expiry_ms);
+    jw_put_cstr(w, "claim", claim_name(claim_of(f, id->group, t)));
+    jw_put_cstr(w, "reason", claim_reason_name(reason));
+    jw_put_cstr(w, "reasonText", claim_reason_text(reason));
     jw_end_object(w);
+}
+
+static void write_reader(struct reader_list *l, const struct known_reader *r)
+{
+    const struct admin_handlers *handlers = l->answer.user;
+    const struct state *s = l->answer.f->state;
+    const struct topic *t = r->id.topic_uid != 0 ? state_topic_by_uid(s, r->id.topic_uid) : NULL;
+    if (!r->members && !reader_is_release_mark(r) && is_selected(l, &r->id, t) &&
+        !reader_tracker_is_redundant(s, r))
+        write_row(l, &r->id, t, kind_of(&r->id), count_unread(s, r, t),
+                  reader_tracker_expiry_ms(handlers->reader_tracker, r));
+}
+
+static bool end_list(struct reader_list *l)
+{
+    jw_end_array(&l->answer.w);
+    jw_put_u64(&l->answer.w, "omitted", l->count - MIN(l->count, LISTED_MAX));
+    jw_end_object(&l->answer.w);
+    return false;
+}
+
+static bool write_next_with_offsets(struct answer *a)
+{
+    struct reader_list *l = (struct reader_list *)a;
+    for (uint32_t i = 0; i < ROWS_PER_PIECE; i++) {
+        const struct progress *p = walk_next(&a->walk);
+        if (!p)
+            return end_list(l);
+        struct reader_id id = {p->topic->uid, STR(""), p->group, STR("")};
+        if (is_selected(l, &id, p->topic))
+            write_row(l, &id, p->topic, "committed", count_uncommitted(a->f->state, p), 0);
+    }
+    return true;
 }
 
 static bool write_next(struct answer *a)
@@ -75,11 +129,12 @@ static bool write_next(struct answer *a)
     struct reader_list *l = (struct reader_list *)a;
     for (uint32_t i = 0; i < ROWS_PER_PIECE; i++) {
         const struct known_reader *r = walk_next(&a->walk);
+        if (!r && !l->with_offsets)
+            return end_list(l);
         if (!r) {
-            jw_end_array(&a->w);
-            jw_put_u64(&a->w, "omitted", l->count - MIN(l->count, LISTED_MAX));
-            jw_end_object(&a->w);
-            return false;
+            state_walk_progress(a->f->state, answer_new_walk(a));
+            a->next = write_next_with_offsets;
+            break;
         }
         write_reader(l, r);
     }
@@ -95,18 +150,32 @@ void handle_reader_list(struct request *req)
         return;
     }
     l->only_unread = remoting_bool_or(req->cmd, "onlyUnread", false);
+    l->with_offsets = remoting_bool_or(req->cmd, "withOffsets", false);
     jw_object(&l->answer.w);
     jw_put_array(&l->answer.w, "readers");
     state_walk_readers(l->answer.f->state, answer_new_walk(&l->answer));
     answer_start(&l->answer);
 }
 
-/* Returns true if the group has a row on the topic itself, or for its lite topics. */
-static bool reads_topic(const struct state *s, struct reader_id id)
+/* Returns true if the group has a row on the topic itself or for its lite topics, or a claim that needs no row. */
+static bool reads_topic(const struct state *s, struct reader_id id, const struct topic *t)
 {
     bool has_own_row = state_reader(s, &id) != NULL;
     id.light_queue = STR(READER_ALL_LITE_TOPICS);
-    return has_own_row || state_reader(s, &id);
+    return has_own_row || state_reader(s, &id) ||
+           (state_level(s) >= LEVEL_OWED && state_has_lasting_claim(s, id.group, t));
+}
+
+/* Dead letters are given up in the name of their own group. Transactions have no consumer group, so any name will do
+ * that is not a reader's. */
+static bool names_kept_messages(const struct state *s, struct str group, const struct topic *t,
+                                bool is_reader)
+{
+    if (state_level(s) < LEVEL_OWED || !topic_is_kept_for_operator(t))
+        return false;
+    if (str_is(str_of(t->name), TOPIC_GIVEN_UP))
+        return !is_reader;
+    return group.len == 0 || str_is(group, t->name + strlen(DLQ_PREFIX));
 }
 
 void handle_reader_release(struct request *req)
@@ -120,21 +189,28 @@ void handle_reader_release(struct request *req)
                            remoting_str(req->cmd, "group"), remoting_str(req->cmd, "clientId")};
     bool is_whole_topic = t && id.light_queue.len == 0 && id.client.len == 0;
     uint8_t key[READER_KEY_MAX];
-    if (id.group.len == 0 || reader_key(&id, key) == 0 ||
-        (is_whole_topic ? !reads_topic(f->state, id) : !state_reader(f->state, &id))) {
-        reply_code(
-            &req->reply, RC_QUERY_NOT_FOUND,
-            "no such reader is known; a group that has committed offsets is released by resetting them");
+    bool is_reader = id.group.len > 0 && reader_key(&id, key) > 0 &&
+                     (is_whole_topic ? reads_topic(f->state, id, t) : state_reader(f->state, &id) != NULL);
+    bool releases_kept = is_whole_topic && names_kept_messages(f->state, id.group, t, is_reader);
+    if (!is_reader && !releases_kept) {
+        reply_code(&req->reply, RC_QUERY_NOT_FOUND, "no such reader is known%s",
+                   state_level(f->state) < LEVEL_OWED
+                       ? "; a group that has committed offsets is released by resetting them"
+                       : "");
         return;
     }
-    id = reader_id_of_key(key);
-    Ledgermq__Command__ReaderChange change, *list = &change;
-    enum reader_action on_topic = lite_group_config(state_group(f->state, id.group)).wildcard
-                                      ? READER_RELEASE_WILDCARD
-                                      : READER_RELEASE_TOPIC;
-    reader_tracker_describe(&id, is_whole_topic ? on_topic : READER_RELEASE, &change);
+    Ledgermq__Command__ReaderChange changes[2], *list[] = {&changes[0], &changes[1]};
     Ledgermq__Command__ReadersChange command = LEDGERMQ__COMMAND__READERS_CHANGE__INIT;
-    command.changes = &list;
-    command.n_changes = 1;
+    command.changes = list;
+    if (is_reader) {
+        id = reader_id_of_key(key);
+        enum reader_action on_topic = lite_group_config(state_group(f->state, id.group)).wildcard
+                                          ? READER_RELEASE_WILDCARD
+                                          : READER_RELEASE_TOPIC;
+        reader_tracker_describe(&id, is_whole_topic ? on_topic : READER_RELEASE, list[command.n_changes++]);
+    }
+    if (releases_kept)
+        reader_tracker_describe(&(struct reader_id){t->uid, STR(""), STR(""), STR("")}, READER_RELEASE_KEPT,
+                                list[command.n_changes++]);
     gate_propose_command(req, CMD_READERS_CHANGE, &command.base);
 }

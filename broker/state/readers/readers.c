@@ -6,6 +6,7 @@
 
 #include "broker/state/internal.h"
 #include "broker/state/light/light.h"
+#include "broker/state/readers/claim_marks.h"
 
 #define RECORD_MAX (8 + 4 + 4 + READER_KEY_MAX + 8 * READER_QUEUES_MAX)
 
@@ -250,6 +251,9 @@ static void release_row(struct state *s, struct known_reader *r, bool is_wildcar
     bool names_all = str_is(id.light_queue, READER_ALL_LITE_TOPICS);
     if (id.topic_uid == 0 || find(s, &id) || (names_all && !is_wildcard))
         return;
+    /* To give up a reader of dead letters is not to give up the dead letters. */
+    if (s->level >= LEVEL_OWED && topic_is_kept_for_operator(state_topic_by_uid(s, id.topic_uid)))
+        return;
     struct reader_id of_mark = {id.topic_uid, names_all ? STR("") : id.light_queue, STR(""), STR("")};
     struct known_reader *mark = find(s, &of_mark);
     renew(s, mark ? mark : add(s, &of_mark, number), position);
@@ -268,6 +272,18 @@ static void release_topic(struct state *s, const struct reader_id *id, bool is_w
     }
 }
 
+static void release_kept(struct state *s, uint32_t topic_uid, uint64_t number, dl_pos_t position)
+{
+    struct reader_id id = {topic_uid, STR(""), STR(""), STR("")};
+    if (!is_valid(s, &id))
+        return;
+    struct known_reader *mark = find(s, &id);
+    if (!mark && HASH_COUNT(s->readers.rows) >= READER_ROWS_MAX)
+        refuse(s, RC_SYSTEM_ERROR, "%u readers are known, and no more fit", READER_ROWS_MAX);
+    else
+        renew(s, mark ? mark : add(s, &id, number), position);
+}
+
 /* A change for a topic or group that has been deleted meanwhile is ignored. */
 static void apply_changes(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
@@ -276,6 +292,13 @@ static void apply_changes(struct state *s, const struct entry *e, const Protobuf
         const change_command *change = cmd->changes[i];
         struct reader_id id = {change->topic_uid, str_of(change->light_queue), str_of(change->group),
                                str_of(change->client)};
+        if (s->level >= LEVEL_OWED) {
+            claim_marks_apply(s, change, cmd->seen_ms);
+            if (change->action == READER_RELEASE_KEPT)
+                release_kept(s, id.topic_uid, e->body_pos + 2 * i, e->body_pos);
+            if (change->action >= READER_RELEASE_KEPT)
+                continue;
+        }
         if (!is_valid(s, &id))
             continue;
         struct known_reader *row = find(s, &id);
@@ -377,6 +400,11 @@ dl_pos_t state_released_before(const struct state *s, uint32_t topic_uid, struct
     const struct known_reader *whole = find(s, &(struct reader_id){topic_uid, STR(""), STR(""), STR("")});
     const struct known_reader *own = find(s, &(struct reader_id){topic_uid, lite_topic, STR(""), STR("")});
     return MAX(whole ? whole->released_before : 0, own ? own->released_before : 0);
+}
+
+bool topic_is_kept_for_operator(const struct topic *t)
+{
+    return str_starts(str_of(t->name), DLQ_PREFIX) || str_is(str_of(t->name), TOPIC_GIVEN_UP);
 }
 
 uint32_t state_reader_count(const struct state *s)

@@ -32,6 +32,16 @@ enum reader_action {
     READER_RELEASE,          /* It drops one row. */
     /* From LEVEL_CATALOGUE: a member has read the topic on another broker group, so all queues here are new to it. */
     READER_INTRODUCED,
+    /* From LEVEL_OWED. This one is an operator's, has no group, and sets the topic's release mark. */
+    READER_RELEASE_KEPT,
+    /* The others change only the marks of claim_marks.h. */
+    READER_RETURNED, /* The group has been seen, on this topic unless its uid is 0. */
+    READER_IDLE,     /* It has run without the topic for time_ms more. */
+    READER_LEFT,     /* It has left the topic, if it has been idle for time_ms. */
+    READER_BEHIND,   /* The review has found it absent, and behind the beginning of a queue. */
+    READER_REVIEWED, /* The review is over. */
+    READER_ABSENT,   /* The new group is a trial group, if it was last seen at time_ms. */
+    READER_UNMARKED, /* The mark on the whole group goes. */
 };
 
 struct reader_id {
@@ -73,6 +83,9 @@ void state_walk_readers(struct state *s, struct walk *w);
 
 /* Returns the position before which an operator has given up the messages of a topic or lite topic, or 0. */
 dl_pos_t state_released_before(const struct state *s, uint32_t topic_uid, struct str lite_topic);
+
+/* Returns true for dead letters and for transactions that were given up, which are kept for an operator. */
+bool topic_is_kept_for_operator(const struct topic *t);
 
 static inline bool reader_is_release_mark(const struct known_reader *r)
 {

@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #include "broker/state/internal.h"
+#include "broker/state/readers/claim_marks.h"
 #include "common/base/log.h"
 
 void level_set(struct state *s, uint32_t level)
@@ -74,13 +75,15 @@ static void apply_level(struct state *s, const struct entry *e, const ProtobufCM
         return; /* proposed twice */
     LOG_INFO("rules of a new level hold", "index=%" PRIu64 " level=%u before=%u", e->index, cmd->level,
              s->level);
-    bool knew_readers = s->level >= LEVEL_READERS;
+    bool knew_readers = s->level >= LEVEL_READERS, knew_claims = s->level >= LEVEL_OWED;
     if (s->level < LEVEL_RETENTION && cmd->level >= LEVEL_RETENTION)
         retention_table_begin(s, e->body_pos);
     level_set(s, cmd->level);
     s->changes.catalogue = true;
     if (!knew_readers)
         peer_groups_exempt_topics(s);
+    if (!knew_claims)
+        claim_marks_ask_for_review(s);
     meta_put(s);
 }
 

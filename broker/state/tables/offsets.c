@@ -16,6 +16,7 @@
 #include <utlist.h>
 
 #include "broker/state/internal.h"
+#include "broker/state/readers/claim_marks.h"
 #include "broker/state/tables/request_modes.h"
 #include "common/base/table_sparse.h"
 
@@ -29,6 +30,7 @@ struct cursors {
     struct group_cursors *group;
     struct progress_row *rows; /* the same as p.rows */
     struct reset_mark *marks;  /* one for each row, with entry 0 for none; NULL until the first reset */
+    struct topic_use use;
     uint32_t cap;
     uint32_t queues; /* that the topic had when the group told its first offset: later ones begin at 0 */
     struct cursors *topic_prev, *topic_next;
@@ -418,6 +420,7 @@ static void apply_reset(struct state *s, const struct entry *e, const ProtobufCM
     for (size_t i = 0; i < reset->n_queues; i++) {
         const Ledgermq__Command__OffsetReset *q = reset->queues[i];
         struct reset_mark mark = {.entry = e->index, .offset = (uint64_t)q->offset};
+        claim_marks_on_reset(s, q->topic_uid, group, q->offset >= 0);
         if (q->offset >= 0)
             offset_put(s, topics_find_uid(s, q->topic_uid), group, q->queue_id, mark.offset, mark);
     }
@@ -548,6 +551,12 @@ int state_offset(const struct state *s, struct str group, struct str topic, uint
 bool state_has_offsets(const struct state *s, struct str group, const struct topic *t)
 {
     return cursors_find(s, (const struct topic_rec *)t, group) != NULL;
+}
+
+struct topic_use *state_topic_use(const struct state *s, struct str group, const struct topic *t)
+{
+    struct cursors *c = cursors_find(s, (const struct topic_rec *)t, group);
+    return c ? &c->use : NULL;
 }
 
 uint64_t state_offset_removals(const struct state *s)

@@ -20,4 +20,22 @@ enum claim {
  * queues, and the parent for lite topics. It takes a few lookups in hash tables. */
 enum claim claim_of(const struct front *f, struct str group, const struct topic *t);
 
+enum claim_reason {
+    CLAIM_SUBSCRIBED,
+    CLAIM_TRIED,
+    CLAIM_SYSTEM_GROUP,
+    CLAIM_TRACES,
+    CLAIM_DELETED,
+    CLAIM_RELEASED,
+    CLAIM_LEFT,
+    CLAIM_BEHIND,
+};
+
+/* Returns why claim_of answers as it does. */
+enum claim_reason claim_reason_of(const struct front *f, struct str group, const struct topic *t);
+/* These three return constant texts: a word for programs, another, and a phrase for people. */
+const char *claim_name(enum claim claim);
+const char *claim_reason_name(enum claim_reason reason);
+const char *claim_reason_text(enum claim_reason reason);
+
 #endif

@@ -14,6 +14,7 @@
 #include "broker/state/retention/retention.h"
 #include "broker/storage/retention/age_clock.h"
 #include "broker/storage/retention/agreement.h"
+#include "broker/storage/retention/claim_tracker.h"
 #include "broker/storage/retention/reader_place.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -26,7 +27,6 @@
 #define PLACES_MAX      1000000u /* Limits the queues of all notes. */
 #define ENTRY_NOTES_MAX 1024u    /* These two limit one entry. */
 #define ENTRY_MARKS_MAX 16384u
-#define RENEWALS        16u /* A reader that stays is recorded this often within readerExpiryMs. */
 #define TICK_MS         1000u
 #define NOTE_IDLE_MS    300000u /* A member's unconfirmed offsets are forgotten after this time without use. */
 #define GRACE_MS        600000u /* A new leader gives consumers this long to return before any expires. */
@@ -41,6 +41,7 @@
 struct note {
     struct reader_id id;
     enum reader_action action;
+    uint64_t time_ms; /* of an action on a claim */
     bool is_queued;
     bool is_member; /* Its row has been proposed, and may not have been applied yet. */
     struct reader_place *places;
@@ -55,6 +56,7 @@ struct reader_tracker {
     const struct front *f;
     struct age_clock *clock;
     const struct agreement *agreement;
+    struct claim_tracker *claim_tracker;
     struct note *notes;
     TAILQ_HEAD(, note) queue;
     uint32_t place_count;
@@ -93,14 +95,14 @@ static uint64_t reader_time_ms(const struct reader_tracker *reader_tracker)
 
 static uint64_t renewal_ms(const struct front *f)
 {
-    return (uint64_t)f->settings->reader_expiry_ms / RENEWALS;
+    return (uint64_t)f->settings->reader_expiry_ms / READER_RENEWALS;
 }
 
 /* The reader may have been seen until a renewal was due, so it never expires early. */
 static uint64_t expires_at_ms(struct reader_tracker *reader_tracker, const struct known_reader *r)
 {
     uint64_t expiry_ms = agreement_value(reader_tracker->agreement, KEEP_READER_MS);
-    return r->seen_ms + expiry_ms / RENEWALS + expiry_ms;
+    return r->seen_ms + expiry_ms / READER_RENEWALS + expiry_ms;
 }
 
 uint64_t reader_tracker_expiry_ms(struct reader_tracker *reader_tracker, const struct known_reader *r)
@@ -118,10 +120,8 @@ static bool is_recording(const struct front *f)
 /* ---- notes ---- */
 
 /* Returns the note, a new one if need be, or NULL if there is no room. */
-static struct note *get_note(struct reader_tracker *t, const struct reader_id *id)
+static struct note *get_note_by_key(struct reader_tracker *t, const uint8_t *key, uint32_t len)
 {
-    uint8_t key[READER_KEY_MAX];
-    uint32_t len = reader_key(id, key);
     struct note *n = NULL;
     if (len > 0)
         HASH_FIND(hh, t->notes, key, len, n);
@@ -132,6 +132,12 @@ static struct note *get_note(struct reader_tracker *t, const struct reader_id *i
     n->id = reader_id_of_key(n->key);
     HASH_ADD_KEYPTR(hh, t->notes, n->key, len, n);
     return n;
+}
+
+static struct note *get_note(struct reader_tracker *t, const struct reader_id *id)
+{
+    uint8_t key[READER_KEY_MAX];
+    return get_note_by_key(t, key, reader_key(id, key));
 }
 
 static void free_note(struct reader_tracker *t, struct note *n)
@@ -160,6 +166,28 @@ static void flush_soon(struct reader_tracker *t)
     if (!t->is_urgent)
         timer_start(&t->soon, 0);
     t->is_urgent = true;
+}
+
+/* A claim's key has one byte more than that of the same reader's row, so that their notes do not replace each other. */
+bool reader_tracker_change_claim(struct reader_tracker *reader_tracker, uint32_t topic_uid, struct str group,
+                                 enum reader_action action, uint64_t time_ms)
+{
+    ENSURE(action >= READER_RETURNED);
+    uint8_t key[READER_KEY_MAX + 1] = {0};
+    uint32_t len = reader_key(&(struct reader_id){topic_uid, STR(""), group, STR("")}, key);
+    struct note *n =
+        len > 0 && is_recording(reader_tracker->f) && state_level(reader_tracker->f->state) >= LEVEL_OWED
+            ? get_note_by_key(reader_tracker, key, len + 1)
+            : NULL;
+    if (!n)
+        return false;
+    if (n->is_queued &&
+        n->action == READER_RETURNED) /* A return outdates whatever was concluded without it. */
+        return true;
+    n->time_ms = time_ms;
+    enqueue(reader_tracker, n, action);
+    flush_soon(reader_tracker);
+    return true;
 }
 
 static bool is_due(struct reader_tracker *reader_tracker, const struct known_reader *r)
@@ -202,6 +230,7 @@ void reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str g
                              const struct topic *topic, struct str member)
 {
     const struct front *f = reader_tracker->f;
+    claim_tracker_on_topic(reader_tracker->claim_tracker, group, topic);
     if (!topic || !is_recording(f) || (member.len == 0 && state_has_offsets(f->state, group, topic)))
         return;
     struct reader_id id = {topic->uid, STR(READER_ALL_LITE_TOPICS), group, member};
@@ -212,9 +241,23 @@ void reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str g
     note_seen(reader_tracker, &id);
 }
 
+void reader_tracker_on_group(struct reader_tracker *reader_tracker, struct str group)
+{
+    claim_tracker_on_group(reader_tracker->claim_tracker, group);
+}
+
+void reader_tracker_on_commit(struct reader_tracker *reader_tracker, struct str group,
+                              const struct topic *topic)
+{
+    if (topic)
+        claim_tracker_on_offsets(reader_tracker->claim_tracker, group, topic);
+}
+
 void reader_tracker_on_light(struct reader_tracker *reader_tracker, struct str group, uint32_t topic_uid,
                              struct str name)
 {
+    claim_tracker_on_topic(reader_tracker->claim_tracker, group,
+                           topic_uid != 0 ? state_topic_by_uid(reader_tracker->f->state, topic_uid) : NULL);
     if (is_recording(reader_tracker->f))
         note_seen(reader_tracker, &(struct reader_id){topic_uid, name, group, STR("")});
 }
@@ -329,6 +372,7 @@ static void fill_batch(const struct reader_tracker *t, struct batch *b)
         Ledgermq__Command__ReaderChange *change = &b->changes[b->command.n_changes];
         b->list[b->command.n_changes++] = change;
         reader_tracker_describe(&n->id, n->action, change);
+        change->time_ms = n->time_ms;
         change->marks = b->marks + mark_count;
         change->n_marks = n->place_count;
         for (uint32_t i = 0; i < n->place_count; i++)
@@ -456,8 +500,8 @@ bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const stru
     const struct pending *pull = req->kept;
     struct reader_id id = {topic_uid, light_queue, group, STR("")};
     if (!is_recording(f) || pull->reader_proposed ||
-        (light_queue.len == 0 &&
-         state_has_offsets(f->state, group, state_topic_by_uid(f->state, topic_uid))) ||
+        (light_queue.len == 0 && claim_tracker_on_offsets(reader_tracker->claim_tracker, group,
+                                                          state_topic_by_uid(f->state, topic_uid))) ||
         state_reader(f->state, &id) || !may_record(f, &id) || !has_room(f, &id))
         return false;
     uint8_t key[READER_KEY_MAX];
@@ -484,6 +528,8 @@ void reader_tracker_receive(struct request *req)
     }
     for (size_t i = 0; i < command->n_changes && is_recording(f) && gate_role(f->gate)->serving; i++) {
         const Ledgermq__Command__ReaderChange *c = command->changes[i];
+        if (c->action == READER_RETURNED)
+            claim_tracker_on_report(reader_tracker->claim_tracker, str_of(c->group), c->topic_uid);
         if (c->action != READER_SEEN)
             continue;
         front_want_group(f, str_of(c->group), false); /* Its heartbeats may reach only that follower. */
@@ -519,12 +565,21 @@ static bool can_judge_ages(const struct reader_tracker *t, uint64_t now_ms)
             state_mark_at(f->state, now_ms - MIN(now_ms, expiry_ms)).position > 0);
 }
 
+/* The requests of a group that an operator has paused are refused, so its silence says nothing. */
+static bool is_paused(const struct state *s, const struct reader_id *id)
+{
+    const struct group *g = state_level(s) >= LEVEL_OWED ? state_group(s, id->group) : NULL;
+    const struct topic *t = id->topic_uid != 0 ? state_topic_by_uid(s, id->topic_uid) : NULL;
+    return g && (!g->consume_enable || (t && state_banned(s, id->group, t)));
+}
+
 static void sweep_row(struct reader_tracker *t, const struct known_reader *r)
 {
     const struct front *f = t->f;
     uint64_t now_ms = reader_time_ms(t);
     /* A time in the future comes from a clock that was wrong, and would postpone the expiry. */
-    if (r->seen_ms > now_ms || is_subscribed(f->state, &r->id)) {
+    if (r->seen_ms > now_ms || is_subscribed(f->state, &r->id) ||
+        (is_paused(f->state, &r->id) && !reader_tracker_is_redundant(f->state, r))) {
         note_seen(t, &r->id);
         return;
     }
@@ -622,6 +677,7 @@ struct reader_tracker *reader_tracker_new(const struct front *f, struct age_cloc
     t->f = f;
     t->clock = clock;
     t->agreement = agreement;
+    t->claim_tracker = claim_tracker_new(f, t, clock, agreement);
     TAILQ_INIT(&t->queue);
     t->sweep = (struct piecework){.next = sweep_piece, .drop = abandon_sweep, .arg = t};
     timer_init(&t->tick, f->loop, on_tick, t);
@@ -632,6 +688,7 @@ struct reader_tracker *reader_tracker_new(const struct front *f, struct age_cloc
 
 void reader_tracker_free(struct reader_tracker *t)
 {
+    claim_tracker_free(t->claim_tracker);
     timer_release(&t->tick);
     timer_release(&t->soon);
     struct note *n = t->notes;

@@ -18,6 +18,8 @@
 #include "broker/state/readers/readers.h"
 #include "proto/command.pb-c.h"
 
+#define READER_RENEWALS 16u /* A reader that stays is recorded this often within readerExpiryMs. */
+
 struct age_clock;
 struct agreement;
 struct pending;
@@ -35,6 +37,11 @@ bool reader_tracker_is_lite_group(const struct state *s, struct str group, const
  * broadcasting consumer, and empty for others. */
 void reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str group,
                              const struct topic *topic, struct str member);
+/* A heartbeat shows that the group has a running member. */
+void reader_tracker_on_group(struct reader_tracker *reader_tracker, struct str group);
+/* A consumer commits an offset on the topic, which may be NULL. */
+void reader_tracker_on_commit(struct reader_tracker *reader_tracker, struct str group,
+                              const struct topic *topic);
 /* A consumer that does not share its queues with its group pulls at this offset. Returns false if it is a
  * broadcasting member that would skip the first messages of a queue which the topic got after the member was known:
  * the leader must send it to the queue's beginning. */
@@ -58,6 +65,11 @@ bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const stru
                                struct str group, uint32_t topic_uid, struct str light_queue);
 /* Proposes the waiting readers, which have not pulled yet. Call it before a deletion of a topic or light queue. */
 void reader_tracker_before_delete(struct reader_tracker *reader_tracker);
+
+/* Queues one of the actions on claims (claim_tracker.h). Returns false if there is no room for it, or the level does
+ * not allow it. */
+bool reader_tracker_change_claim(struct reader_tracker *reader_tracker, uint32_t topic_uid, struct str group,
+                                 enum reader_action action, uint64_t time_ms);
 
 /* Returns the wall-clock time at which the row expires unless its reader is seen again. */
 uint64_t reader_tracker_expiry_ms(struct reader_tracker *reader_tracker, const struct known_reader *r);

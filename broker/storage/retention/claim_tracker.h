@@ -1,0 +1,30 @@
+/*
+ * claim_tracker.h - watches which groups use which topics, and decides on the marks that depend on time
+ * (broker/state/readers/claim_marks.h). It is a part of reader_tracker.h, which proposes its changes.
+ *
+ * Time goes in rounds of a minute at most. Each replica notes the first use of a topic by a group in each round, and
+ * reports it if a mark is in its way. After each round the leader sweeps the offsets and the marks. It counts a round
+ * against a topic only if it has itself seen the group run in that round and the one before. A use that only a follower
+ * sees removes the count as soon as it is in the log, which is long before it matters.
+ *
+ * Loop thread.
+ */
+#ifndef BROKER_RETENTION_CLAIM_TRACKER_H
+#define BROKER_RETENTION_CLAIM_TRACKER_H
+
+#include "broker/storage/retention/reader_tracker.h"
+
+struct claim_tracker *claim_tracker_new(const struct front *f, struct reader_tracker *reader_tracker,
+                                        struct age_clock *clock, const struct agreement *agreement);
+void claim_tracker_free(struct claim_tracker *c);
+
+/* Notes a use of the topic if the group has offsets on it, and returns true if it has. It is quick enough for pulls. */
+bool claim_tracker_on_offsets(struct claim_tracker *c, struct str group, const struct topic *topic);
+/* A member is running, and reads this topic. That is NULL for a plain light queue, or if it is not on this broker. */
+void claim_tracker_on_topic(struct claim_tracker *c, struct str group, const struct topic *topic);
+/* A member is running, and it is not known what it reads. */
+void claim_tracker_on_group(struct claim_tracker *c, struct str group);
+/* A follower has seen the group, on this topic unless its uid is 0. */
+void claim_tracker_on_report(struct claim_tracker *c, struct str group, uint32_t topic_uid);
+
+#endif
