@@ -57,8 +57,7 @@ const char *owed_format_command(const struct holder *holder, char text[OWED_COMM
         append_argument(&command, "mqadmin topic alter ", holder->topic);
         bld_str(&command, STR(" --retention TIME --discard"));
     } else if (holder->kind == HOLDER_OPERATOR) {
-        append_argument(&command, "mqadmin topic delete ", holder->topic);
-        bld_str(&command, STR(" --discard"));
+        append_argument(&command, "mqadmin releaseReader -t ", holder->topic);
     } else if (str_starts(holder->topic, LIGHT_PREFIX)) {
         append_argument(&command, "mqadmin releaseReader -g ", holder->group);
         append_argument(&command, " -t ", holder->topic);
@@ -80,4 +79,14 @@ bool owed_is_near_limit(const struct runtime_info *info, int64_t now_ms)
         return false;
     return info->owed_bytes >= info->owed_limit_bytes - info->owed_bytes ||
            (info->owed_full_ms > 0 && info->owed_full_ms - WARNING_MS < now_ms);
+}
+
+bool owed_is_supported(struct site site, const struct route_broker *group)
+{
+    struct replica_status status;
+    struct err ignored;
+    if (status_ask_group(site, group, &status, &ignored) != 0)
+        return false;
+    json_free(status.doc);
+    return status.level >= OWED_LEVEL;
 }

@@ -1,6 +1,6 @@
 /*
  * owed.h - reads what a leader's runtime information says of owed messages: those that retention keeps because they are
- * unread. The doctor and the console warn by the same rule, and give the same commands. Pure functions; any thread.
+ * unread. The doctor and the console warn by the same rule, and give the same commands. Any thread.
  */
 #ifndef ADMIN_OWED_H
 #define ADMIN_OWED_H
@@ -35,5 +35,8 @@ const char *owed_format_command(const struct holder *holder, char text[OWED_COMM
 
 /* Returns true if owed messages have half of their limit, or will reach it within a week of the wall clock `now_ms`. */
 bool owed_is_near_limit(const struct runtime_info *info, int64_t now_ms);
+
+/* Asks the group whether it has reached OWED_LEVEL, and blocks meanwhile. Returns false if it does not answer. */
+bool owed_is_supported(struct site site, const struct route_broker *group);
 
 #endif

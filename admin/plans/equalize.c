@@ -2,11 +2,13 @@
 #include "admin/plans/equalize.h"
 
 #include "admin/catalogue_status.h"
+#include "admin/owed.h"
 #include "admin/plans/brokers.h"
 #include "admin/plans/effects.h"
 #include "admin/plans/named.h"
 #include "admin/plans/topic_effects.h"
 #include "admin/retention.h"
+#include "admin/status.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 
@@ -66,21 +68,27 @@ static int ask_source(struct equalization *e, struct err *err)
 
 /* ---- topics ---- */
 
-/* Returns why the member cannot be given another reserve.time, or NULL. */
+/* Returns why the member cannot be given this reserve.time, or NULL. */
 static const char *retention_obstacle(struct equalization *e, const struct equalize_change *c)
 {
-    char member[ROUTE_NAME_MAX];
-    (void)str_copy(c->member, member, sizeof member);
-    if (share_names_has(&e->answering, member))
-        return NULL;
-    struct json_doc *doc;
+    struct runtime_info info;
     struct err ignored;
+    char member[ROUTE_NAME_MAX];
     struct remoting_out q = request_of(GET_BROKER_RUNTIME_INFO);
-    if (plan_ask_json(e->plan, member, &q, STR(""), &doc, &ignored) != 0)
-        return "a group does not answer, so its messages cannot be counted";
-    json_free(doc);
-    share_names_add(&e->answering, member, STR(""));
-    return NULL;
+    (void)str_copy(c->member, member, sizeof member);
+    if (!share_names_has(&e->answering, member)) {
+        if (plan_ask_json(e->plan, member, &q, STR(""), &info.doc, &ignored) != 0)
+            return "a group does not answer, so its messages cannot be counted";
+        share_names_add(&e->answering, member, STR(""));
+        runtime_info_read(info.doc, &info);
+        const struct route_broker *group = route_find(e->plan->cluster, member);
+        if (info.archive_url.len > 0 || (group && owed_is_supported(e->plan->context.site, group)))
+            share_names_add(&e->keeping, member, STR(""));
+        json_free(info.doc);
+    }
+    return share_names_has(&e->keeping, member) || str_is(c->after, VALUE_UNSET)
+               ? NULL
+               : "a group below feature level 21 has no archive";
 }
 
 /* Makes the value of a topic that has only this setting. */
@@ -259,6 +267,7 @@ int preview_equalize(struct plan *p, struct err *err)
 void equalize_release(struct equalization *e)
 {
     share_names_clear(&e->answering);
+    share_names_clear(&e->keeping);
     json_free(e->status);
     json_free(e->differences);
     free(e->changes);

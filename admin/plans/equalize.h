@@ -31,7 +31,7 @@ struct equalization {
     struct json_doc *status, *differences;
     struct equalize_change *changes; /* Those of one object are adjacent. */
     uint32_t count, cap;
-    struct share_names answering; /* Members that are known to run. */
+    struct share_names answering, keeping; /* Members that were asked, and that can apply a reserve.time. */
 };
 
 /* The arguments are {"from": GROUP, "names": ["Topic:T", "User:*"]}. Without names it takes all objects. It fills the

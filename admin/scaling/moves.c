@@ -150,20 +150,11 @@ static int check_target(const struct moves *m, const struct moved_topic *t, uint
     return inventory_check_target(&m->all->of[target], err);
 }
 
-/* Compaction needs an archive, and so does a reserve.time below OWED_LEVEL. A group that does not tell its level is
- * taken to be current; it then refuses the attribute itself. */
+/* Compaction needs an archive, and so does a reserve.time below OWED_LEVEL. */
 static bool applies_policy(const struct moves *m, uint32_t group, bool is_compacted)
 {
-    if (json_get_bool(m->all->of[group].status, "archives", true))
-        return true;
-    if (is_compacted)
-        return false;
-    struct replica_status status;
-    struct err ignored;
-    if (status_ask_group(m->plan->context.site, m->all->of[group].group, &status, &ignored) != 0)
-        return true;
-    json_free(status.doc);
-    return status.level >= OWED_LEVEL;
+    return json_get_bool(m->all->of[group].status, "archives", true) ||
+           (!is_compacted && owed_is_supported(m->plan->context.site, m->all->of[group].group));
 }
 
 /* A group that has no queue of the topic yet gets the source's attributes with the first one. */

@@ -17,7 +17,7 @@ HOLDER = '{{ if $labels.group }}{{ $labels.group }} / {{ end }}{{ $labels.topic 
 FULL_TIME = ('{{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}'
              '{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}')
 GIVE_UP = ('{{ if eq $labels.kind "policy" }}mqadmin topic alter \'{{ $labels.topic }}\' --retention TIME --discard'
-           '{{ else if eq $labels.kind "operator" }}mqadmin topic delete \'{{ $labels.topic }}\' --discard'
+           '{{ else if eq $labels.kind "operator" }}mqadmin releaseReader -t \'{{ $labels.topic }}\''
            '{{ else if match "^%LMQ%" $labels.topic }}mqadmin releaseReader'
            '{{ else }}mqadmin group reset \'{{ $labels.group }}\' --topic \'{{ $labels.topic }}\' --to end{{ end }}')
 

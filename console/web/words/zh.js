@@ -1316,7 +1316,7 @@ export default {
     'seen.owedHigh': '未消费的消息占用磁盘 {size}，目前没有增长。达到 {limit} 时，发往这些 Topic 的消息将被拒绝。',
     'fix.owedHigh': '消费或放弃这些消息，或扩容磁盘。',
     'seen.heldByGroup': '消费组 {group} 尚未消费 {topic} 的 {n} 条消息，占用 {size}。',
-    'fix.heldByGroup': '让它继续消费，或放弃这些消息：{command}',
+    'fix.heldByGroup': '让它继续消费。如果是广播消费或轻量主题，可用 mqadmin releaseReader 放弃这些消息；否则：{command}',
     'seen.heldByTrialGroup': '试用消费组 {group} 尚未消费 {topic} 的 {n} 条消息，占用 {size}。它们会在拒绝发送之前被删除。',
     'fix.heldByTrialGroup': '启动它的消费者以保留这些消息，或立即放弃：{command}',
     'seen.heldForOperator': '{topic} 中的 {n} 条死信或已放弃的事务消息占用 {size}。',

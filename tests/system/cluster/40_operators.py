@@ -216,7 +216,7 @@ def useless_nameservers_are_named(root):
 
 def a_shorter_retention_is_counted_first(root):
     old = Archived(root, brokerName="b", namesrvAddr=NAMESRV).with_settable_clock()
-    cluster = Cluster(root, "ac", of={"a": {"archiveUrl": old.settings["archiveUrl"]}})
+    cluster = Cluster(root, "ac", of={"a": {"archiveUrl": old.settings["archiveUrl"]}, "c": {"levelMax": 20}})
     old.start()
     joined(cluster, "abc")
     make_topic(old.client, "T", "+reserve.time=forever")

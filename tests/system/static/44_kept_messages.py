@@ -52,7 +52,7 @@ def a_retirement_stops_at_kept_messages(root):
 
 
 def a_queue_moves_only_to_where_it_is_kept(root):
-    cluster = Cluster(root, "abc", of=dict.fromkeys("ab", archived(root)))
+    cluster = Cluster(root, "abc", of=dict.fromkeys("ab", archived(root)) | {"c": {"levelMax": 20}})
     cluster.create("ab")
     ordinary(cluster, "T", "a", attributes="+reserve.time=forever")
     for target, why in ("b", "shorter reserve.time"), ("c", "no archive"):

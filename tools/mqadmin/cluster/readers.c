@@ -1,6 +1,7 @@
-/* readers.c - listReaders and releaseReader: the consumers without offsets for which retention waits. */
+/* readers.c - listReaders and releaseReader: the consumers for which retention keeps messages. */
 #include <inttypes.h>
 
+#include "common/protocol/codes.h"
 #include "common/protocol/lite.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/cli/report.h"
@@ -14,12 +15,15 @@ static int list_group(struct admin *a, const struct route_broker *broker, void *
     admin_put_option(a, &request, "group", 'g');
     admin_put_option(a, &request, "topic", 't');
     remoting_put_bool(&request, "onlyUnread", admin_has(a, 'u'));
+    remoting_put_bool(&request, "withOffsets", admin_has(a, 'a'));
     struct json_doc *doc;
     int rc = site_group_json(a->site, broker, &request, &doc, err);
     for (const struct json *row = site_first(doc, "readers"); row; row = row->next) {
         for (size_t i = 0; i < sizeof keys / sizeof keys[0]; i++)
             report_node(a, json_get(row, keys[i]));
         report_time(a, json_get_i64(row, "expiryTime", 0));
+        report_node(a, json_get(row, "claim"));
+        report_node(a, json_get(row, "reason"));
     }
     int64_t omitted = rc == 0 ? json_get_i64(json_root(doc), "omitted", 0) : 0;
     if (omitted > 0)
@@ -31,10 +35,17 @@ static int list_group(struct admin *a, const struct route_broker *broker, void *
 
 static int list_readers(struct admin *a, struct err *err)
 {
-    static const struct column columns[] = {
-        {"#Group", "group", -24},     {"#Topic", "topic", -24},      {"#LiteTopic", "liteTopic", -10},
-        {"#Client", "clientId", -24}, {"#Broker", "broker", -16},    {"#Kind", "kind", -12},
-        {"#Unread", "unread", 10},    {"#Expires", "expiryTime", 0}, {0}};
+    static const struct column columns[] = {{"#Group", "group", -24},
+                                            {"#Topic", "topic", -24},
+                                            {"#LiteTopic", "liteTopic", -10},
+                                            {"#Client", "clientId", -24},
+                                            {"#Broker", "broker", -16},
+                                            {"#Kind", "kind", -12},
+                                            {"#Unread", "unread", 10},
+                                            {"#Expires", "expiryTime", -23},
+                                            {"#Claim", "claim", -8},
+                                            {"#Reason", "reason", 0},
+                                            {0}};
     unknown_names_note(a);
     report_table(a, "readers", columns);
     return each_chosen(a, list_group, NULL, err);
@@ -48,13 +59,14 @@ static const struct admin_verb list_readers_verb = {
     {{'g', "group", OPT_VALUE, "of this group only"},
      {'t', "topic", OPT_VALUE, "of this topic only"},
      {'u', "unread", OPT_FLAG, "only those with unread messages"},
+     {'a', "all", OPT_FLAG, "also the groups that have committed offsets"},
      BROKER_OPTIONS}};
 
 static int release_at_group(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     (void)arg;
     struct remoting_out request = request_of(RELEASE_READER);
-    admin_put_option(a, &request, "group", 'g');
+    remoting_put_str(&request, "group", str_of(admin_value(a, 'g')));
     admin_put_option(a, &request, "topic", 't');
     admin_put_option(a, &request, FIELD_LITE_TOPIC, 'l');
     admin_put_option(a, &request, "clientId", 'i');
@@ -66,6 +78,10 @@ static int release_at_group(struct admin *a, const struct route_broker *broker, 
 
 static int release_reader(struct admin *a, struct err *err)
 {
+    struct str topic = str_of(admin_value(a, 't'));
+    if (!admin_has(a, 'g') && !str_starts(topic, DLQ_PREFIX) && !str_is(topic, TOPIC_GIVEN_UP))
+        return err_set(err, ERR_INVALID,
+                       "name the reader's group with -g; only dead letters and " TOPIC_GIVEN_UP " need none");
     return each_chosen(a, release_at_group, NULL, err);
 }
 
@@ -74,7 +90,7 @@ static const struct admin_verb release_reader_verb = {
     "Let retention delete what a reader has not read, unless it returns",
     release_reader,
     VERB_CHANGES | VERB_OF_CLUSTER,
-    {{'g', "group", OPT_REQUIRED, "its group"},
+    {{'g', "group", OPT_VALUE, "its group; none for dead letters and given-up transactions"},
      {'t', "topic", OPT_REQUIRED, "its topic or light queue"},
      {'i', "clientId", OPT_VALUE, "this broadcasting consumer only"},
      {'l', "liteTopic", OPT_VALUE, "this lite topic only"},

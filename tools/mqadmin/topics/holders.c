@@ -15,10 +15,15 @@
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/topics/survey.h"
 
+#define KIND_COMMITTED "committed"
+
 /* Texts are lent by the census, or by an answer. */
 struct holder_row {
     struct str group, topic, kind;
-    double unread, members; /* figures */
+    double unread, members;   /* figures */
+    struct str claim, reason; /* They are empty if no broker has told them. */
+    bool is_behind;           /* It is absent, and has missed messages. */
+    bool is_shown;            /* False for a row that only tells the claim of a group with offsets. */
 };
 
 struct holder_list {
@@ -44,8 +49,8 @@ static void add_groups(struct holder_list *list, const struct census *census)
         bool is_absent = r->group->members == 0;
         if (is_known(s.lag) && summary_is_shown(&s) && (s.lag > 0 || is_absent))
             add_row(list, (struct holder_row){str_of(r->group->name), str_of(r->topic->name),
-                                              is_absent && s.lost > 0 ? STR("behind") : STR("offsets"), s.lag,
-                                              r->group->members});
+                                              STR(KIND_COMMITTED), s.lag, r->group->members,
+                                              .is_behind = is_absent && s.lost > 0, .is_shown = true});
     }
 }
 
@@ -66,28 +71,36 @@ static void add_dead_letters(struct holder_list *list, const struct census *cens
         double messages = summary_of_topic(t).messages;
         struct str kind = t->type == TYPE_DLQ ? STR("deadLetters") : STR("transactions");
         if (messages > 0)
-            add_row(list, (struct holder_row){STR(""), str_of(t->name), kind, messages, UNKNOWN});
+            add_row(list,
+                    (struct holder_row){STR(""), str_of(t->name), kind, messages, UNKNOWN, .is_shown = true});
     }
 }
 
-static int add_readers_without_offsets(struct admin *a, const struct route_broker *broker, void *arg,
-                                       struct err *err)
+/* The census counts for groups with offsets, because 0.8.0 does not list them here. They come last. */
+static int add_readers(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     struct holder_list *list = arg;
     struct remoting_out request = request_of(GET_READERS);
-    remoting_put_bool(&request, "onlyUnread", true);
+    remoting_put_bool(&request, "withOffsets", true);
     struct json_doc *doc;
     int rc = site_group_json(a->site, broker, &request, &doc, err);
     if (rc != 0)
         return rc;
     list->answers[list->answer_count++] = doc;
-    for (const struct json *row = site_first(doc, "readers"); row; row = row->next)
-        add_row(list, (struct holder_row){json_get_str(row, "group"), json_get_str(row, "topic"),
-                                          json_get_str(row, "kind"), figure_in(row, "unread"), UNKNOWN});
+    bool is_committed = false;
+    for (const struct json *row = site_first(doc, "readers"); row; row = row->next) {
+        struct str kind = json_get_str(row, "kind");
+        is_committed = str_is(kind, KIND_COMMITTED);
+        double unread = is_committed ? UNKNOWN : figure_in(row, "unread");
+        add_row(list, (struct holder_row){json_get_str(row, "group"), json_get_str(row, "topic"), kind,
+                                          unread, UNKNOWN, json_get_str(row, "claim"),
+                                          json_get_str(row, "reason"), .is_shown = unread > 0});
+    }
     int64_t omitted = json_get_i64(json_root(doc), "omitted", 0);
-    return omitted > 0 ? err_set(err, ERR_TOO_LARGE, "%s has %" PRId64 " more readers; see listReaders",
-                                 broker->name, omitted)
-                       : 0;
+    if (omitted > 0 && !is_committed)
+        return err_set(err, ERR_TOO_LARGE, "%s has %" PRId64 " more readers; see listReaders", broker->name,
+                       omitted);
+    return 0;
 }
 
 static int compare_texts(struct str a, struct str b)
@@ -111,6 +124,23 @@ static int largest_first(const void *left, const void *right)
     return difference != 0 ? (difference > 0 ? 1 : -1) : by_names(left, right);
 }
 
+static int strength_of(struct str claim)
+{
+    return str_is(claim, "owed") ? 3 : str_is(claim, "trial") ? 2 : claim.len > 0;
+}
+
+static void merge_row(struct holder_row *sum, const struct holder_row *part)
+{
+    sum->unread = figure_sum(sum->unread, part->unread);
+    sum->members = figure_max(sum->members, part->members);
+    sum->is_behind |= part->is_behind;
+    sum->is_shown |= part->is_shown;
+    if (strength_of(part->claim) > strength_of(sum->claim)) {
+        sum->claim = part->claim;
+        sum->reason = part->reason;
+    }
+}
+
 /* Sums the rows that a reader has for each broker group, client and lite topic. */
 static void merge_rows(struct holder_list *list)
 {
@@ -120,7 +150,7 @@ static void merge_rows(struct holder_list *list)
     struct holder_row *last = list->rows;
     for (const struct holder_row *row = last + 1; row < list->rows + list->count; row++) {
         if (by_names(last, row) == 0)
-            last->unread = figure_sum(last->unread, row->unread);
+            merge_row(last, row);
         else
             *++last = *row;
     }
@@ -128,14 +158,29 @@ static void merge_rows(struct holder_list *list)
     qsort(list->rows, list->count, sizeof *list->rows, largest_first);
 }
 
+/* For a broker that tells no claims, this is what it will decide after its upgrade. */
+static void report_claim(struct admin *a, const struct holder_row *row)
+{
+    if (row->claim.len > 0) {
+        report_str(a, row->claim);
+        report_str(a, row->reason);
+    } else {
+        report_text(a, row->is_behind ? "not owed" : "owed");
+        report_text(a, row->is_behind ? "behind" : row->group.len > 0 ? "subscribed" : "unhandled");
+    }
+}
+
 static void report_rows(struct admin *a, const struct holder_list *list)
 {
     static const struct column columns[] = {{"#Group", "group", -24},   {"#Topic", "topic", -28},
                                             {"#Kind", "kind", -12},     {"#Unread", "unread", 10},
-                                            {"#Members", "members", 8}, {0}};
+                                            {"#Members", "members", 8}, {"#Claim", "claim", -8},
+                                            {"#Reason", "reason", 0},   {0}};
     report_table(a, NULL, columns);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct holder_row *row = &list->rows[i];
+        if (!row->is_shown)
+            continue;
         if (row->group.len > 0)
             report_str(a, row->group);
         else
@@ -144,6 +189,7 @@ static void report_rows(struct admin *a, const struct holder_list *list)
         report_str(a, row->kind);
         report_known(a, is_known(row->unread), (int64_t)figure_or_zero(row->unread));
         report_known(a, is_known(row->members), (int64_t)figure_or_zero(row->members));
+        report_claim(a, row);
     }
 }
 
@@ -158,7 +204,7 @@ static int list_holders(struct admin *a, struct err *err)
     rc = survey_census(a, cluster, &survey, err);
     add_groups(&list, &survey.census);
     add_dead_letters(&list, &survey.census);
-    rc = rc != 0 ? rc : each_group(a, cluster, add_readers_without_offsets, &list, err);
+    rc = rc != 0 ? rc : each_group(a, cluster, add_readers, &list, err);
     merge_rows(&list);
     report_rows(a, &list);
     for (uint32_t i = 0; i < list.answer_count; i++)
