@@ -62,11 +62,22 @@ static const struct admin_verb list_readers_verb = {
      {'a', "all", OPT_FLAG, "also the groups that have committed offsets"},
      BROKER_OPTIONS}};
 
+/* Access control needs a group in the request. Given-up transactions have none, so their topic's name stands in. */
+static struct str group_to_release(const struct admin *a)
+{
+    const char *topic = admin_value(a, 't');
+    if (admin_has(a, 'g'))
+        return str_of(admin_value(a, 'g'));
+    if (str_starts(str_of(topic), DLQ_PREFIX))
+        return str_of(topic + strlen(DLQ_PREFIX));
+    return strcmp(topic, TOPIC_GIVEN_UP) == 0 ? str_of(topic) : STR("");
+}
+
 static int release_at_group(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     (void)arg;
     struct remoting_out request = request_of(RELEASE_READER);
-    remoting_put_str(&request, "group", str_of(admin_value(a, 'g')));
+    remoting_put_str(&request, "group", group_to_release(a));
     admin_put_option(a, &request, "topic", 't');
     admin_put_option(a, &request, FIELD_LITE_TOPIC, 'l');
     admin_put_option(a, &request, "clientId", 'i');
@@ -78,8 +89,7 @@ static int release_at_group(struct admin *a, const struct route_broker *broker, 
 
 static int release_reader(struct admin *a, struct err *err)
 {
-    struct str topic = str_of(admin_value(a, 't'));
-    if (!admin_has(a, 'g') && !str_starts(topic, DLQ_PREFIX) && !str_is(topic, TOPIC_GIVEN_UP))
+    if (group_to_release(a).len == 0)
         return err_set(err, ERR_INVALID,
                        "name the reader's group with -g; only dead letters and " TOPIC_GIVEN_UP " need none");
     return each_chosen(a, release_at_group, NULL, err);
