@@ -245,6 +245,8 @@ enum half_outcome { HALF_UNKNOWN, HALF_COMMITTED, HALF_ROLLED_BACK, HALF_GIVEN_U
 const struct half *state_half(const struct state *s, uint64_t position);
 uint32_t state_half_count(const struct state *s);
 uint32_t state_half_count_of(const struct state *s, struct str group);
+/* Returns how many producer groups have undecided transactions. */
+uint32_t state_half_group_count(const struct state *s);
 /* The producer group that has the most undecided transactions (place 0), the second most, and so on. NULL: no more. */
 const char *state_half_group(const struct state *s, uint32_t place, uint32_t *halves);
 /* The first `max` that are undecided, from this position in the log on, the oldest first; returns how many. */
@@ -288,6 +290,8 @@ struct data_version state_groups_version(const struct state *s);
 
 /* The level whose rules hold for the log (levels.h). */
 uint32_t state_level(const struct state *s);
+/* Returns the limits that apply enforces at that level. */
+const struct limits *state_limits(const struct state *s);
 /* The greatest time that a command carried, ms since 1970; 0 before the first. */
 uint64_t state_clock_ms(const struct state *s);
 

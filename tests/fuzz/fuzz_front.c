@@ -238,8 +238,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     known_count = committed_count = 0;
     rig_begin();
     rig.is_one_turn = true;
-    if (rd_u8(&in) % 4 == 0)
-        rig.settings.check_max = rig.settings.check_first_ms = 0;
+    if (rd_u8(&in) % 4 == 0) {
+        rig.settings.check_max = GIVE_UP_UNASKED;
+        rig.settings.check_first_ms = 0;
+    }
     rig_settle();
     for (int32_t i = 1; i <= REQUESTS_MAX && rd_left(&in) > 0; i++)
         ask(i, &in);

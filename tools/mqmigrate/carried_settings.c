@@ -10,10 +10,11 @@
 #include "common/text/spelling.h"
 #include "tools/mqmigrate/store/broker_conf.h"
 
-#define DEFAULT_BODY_MAX (4 << 20)
-#define CLUSTER_KEY      "innerClientAuthenticationCredentials"
-#define FIRST_USER       "initAuthenticationUser"
-#define KEY_NODES_MAX    64u /* Limits the JSON of both. */
+#define DEFAULT_BODY_MAX  (4 << 20)
+#define DEFAULT_CHECK_MAX 15
+#define CLUSTER_KEY       "innerClientAuthenticationCredentials"
+#define FIRST_USER        "initAuthenticationUser"
+#define KEY_NODES_MAX     64u /* Limits the JSON of both. */
 
 enum value_kind { VALUE_TEXT, VALUE_SWITCH, VALUE_NUMBER };
 
@@ -59,7 +60,7 @@ static const struct carried {
     SWITCH("recallMessageEnable"),
     NUMBER("transactionTimeOut", 1, 86400000, "ms"),
     NUMBER("transactionCheckInterval", 1, 86400000, "ms"),
-    NUMBER("transactionCheckMax", 1, 1000000, NULL),
+    NUMBER("transactionCheckMax", 0, 1000000, NULL),
     NUMBER("fileReservedTime", 1, 1000000, "hours"),
     TEXT("deleteWhen"),
     NUMBER("diskMaxUsedSpaceRatio", 10, 100, "percent"),
@@ -97,6 +98,12 @@ static int carry_number(struct carried_settings *s, const struct carried *row, c
     if (!str_to_i64(str_of(value + (value[0] == '+')), &number)) {
         escape_printf("%s=%s is left out: RocketMQ reads only plain digits, and has used its default.\n",
                       row->key, value);
+        return 0;
+    }
+    /* A running RocketMQ reports its default like a value that was set. */
+    if (strcmp(row->key, "transactionCheckMax") == 0 && number == DEFAULT_CHECK_MAX) {
+        printf("%s=%d is left out: it is RocketMQ's default, and LedgerMQ's is to ask for three days.\n",
+               row->key, DEFAULT_CHECK_MAX);
         return 0;
     }
     int64_t allowed = MIN(MAX(number, row->min), row->max);

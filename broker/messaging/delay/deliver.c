@@ -13,13 +13,14 @@
  * and now and then.
  *
  * When nothing is due by the wall clock, the relative waits that are due by a clock that was set back (clock_step.h)
- * go the same way.
+ * go the same way. Near a limit of undecided transactions, every second look gives up some of them (surplus.h).
  */
 #include "broker/messaging/delay/deliver.h"
 
 #include <stdlib.h>
 
 #include "broker/messaging/delay/clock_step.h"
+#include "broker/messaging/transaction/surplus.h"
 #include "broker/messaging/transaction/transactions.h"
 #include "broker/pipeline/context/context.h"
 #include "broker/pipeline/context/counters.h"
@@ -57,6 +58,8 @@ struct deliver {
     uint32_t delivered_count;             /* of the rows; the others are transactions, or cannot be read */
     uint64_t delivered_due_ms[ROWS_AT_ONCE];
     struct checks checks;
+    struct surplus surplus;
+    bool is_surplus; /* The rows are not due: they are transactions that make room for new ones. */
     /* Rows that are read together: fewer after a failure, to find the one that it was. */
     uint32_t most;
     uint32_t damaged_count;
@@ -113,6 +116,8 @@ static void end(struct deliver *d, uint32_t pause_ms)
     d->bytes = NULL;
     if (d->step && !d->failed)
         d->step->next = row_after(&d->rows[d->count - 1]);
+    if (d->is_surplus && !d->failed)
+        d->surplus.from = d->rows[d->count - 1].position + 1;
     uint64_t now_ms = clock_wall_ms();
     wait_until(d, now_ms + d->pause_ms, now_ms);
 }
@@ -146,7 +151,7 @@ static void on_counted(void *ctx, int err, const struct dl_entry *e, const struc
 /* `m`: its message; NULL when that was not needed. */
 static void look_at_half(struct deliver *d, const struct half *h, struct message *m, const uint8_t *bytes)
 {
-    if (m && half_is_hopeless(d->f, h)) {
+    if (m && (d->is_surplus || half_is_hopeless(d->f, h))) {
         d->under_way++;
         half_give_up(d->transactions, h, m, on_stored, d);
     } else {
@@ -224,6 +229,8 @@ static void propose_all(struct deliver *d)
         struct message m;
         bool read = d->ranges[i].len > 0;
         bool intact = read && message_decode(bytes, d->rows[i].size, true, &m) == 0;
+        if (d->is_surplus && !h) /* It was decided meanwhile. */
+            continue;
         if ((h || intact) && stays(d, &d->rows[i], h, &m))
             continue;
         if (read && (!intact || (!h && !unpark_message(&m)))) {
@@ -275,7 +282,7 @@ static void read_messages(struct deliver *d, uint32_t bytes)
         const struct half *h = state_half(state, d->rows[i].position);
         *r = (struct dl_range){state_lies_at(state, d->rows[i].position), d->rows[i].size,
                                d->bytes->data + at};
-        if (h && !check_needs_message(d->transactions, h))
+        if (h && !d->is_surplus && !check_needs_message(d->transactions, h))
             r->len = 0;
         at += r->len;
     }
@@ -300,6 +307,42 @@ static uint32_t find_due(struct deliver *d, const struct due *from, uint64_t now
         d->rows[d->count++] = rows[i];
     }
     return bytes;
+}
+
+/* Does the same for the transactions that are given up to make room. */
+static uint32_t find_surplus(struct deliver *d)
+{
+    const struct half *halves[HALVES_AT_ONCE];
+    uint32_t found = surplus_choose(&d->surplus, d->f, halves), bytes = 0;
+    d->count = 0;
+    for (uint32_t i = 0; i < found && d->count < d->most; i++) {
+        const struct half *h = halves[i];
+        if (d->count > 0 && bytes + h->size > BYTES_AT_ONCE)
+            break;
+        if (!is_damaged(d, h->position)) {
+            bytes += h->size;
+            d->rows[d->count++] = (struct due){.due_ms = h->due_ms, .position = h->position, .size = h->size};
+        } else if (d->count == 0) {
+            d->surplus.from = h->position + 1;
+        }
+    }
+    return bytes;
+}
+
+/* Returns true if it has begun to give up transactions. It leaves every second look to what is due. */
+static bool make_room(struct deliver *d, uint64_t now_ms)
+{
+    bool has_turn = !d->is_surplus;
+    uint32_t bytes = has_turn ? find_surplus(d) : 0;
+    d->is_surplus = has_turn && d->count > 0;
+    if (d->is_surplus) {
+        read_messages(d, bytes);
+        return true;
+    }
+    uint64_t wait_ms = surplus_wait_ms(&d->surplus, d->f);
+    if (wait_ms != UINT64_MAX)
+        wait_until(d, now_ms + wait_ms, now_ms);
+    return false;
 }
 
 static bool has_row_before(const struct deliver *d, dl_pos_t position)
@@ -372,14 +415,16 @@ void deliver_look(struct deliver *d)
         d->steps.count = 0;
         return;
     }
-    if (head.due_ms > now_ms && d->steps.count == 0) {
-        wait_until(d, head.due_ms, now_ms);
-        return;
-    }
     if (now_ms >= d->damaged_until_ms || d->damage->repaired[DAMAGE_SEGMENT] > d->repairs)
         d->damaged_count = 0;
     d->repairs = d->damage->repaired[DAMAGE_SEGMENT];
     d->step = NULL;
+    if (make_room(d, now_ms))
+        return;
+    if (head.due_ms > now_ms && d->steps.count == 0) {
+        wait_until(d, head.due_ms, now_ms);
+        return;
+    }
     uint32_t bytes = find_due(d, &(struct due){0}, now_ms, &next_ms);
     if (d->count == 0)
         bytes = find_due_before_step(d, now_ms, &next_ms);

@@ -182,7 +182,7 @@ static struct report *note(struct elsewhere *e, dl_peer_t replica, struct str na
     r->until_ms = g->until_ms = loop_now_ms(f->loop) + KNOWN_MS;
     r->producers.count = 0;
     if (was_away && state_half_count_of(f->state, name) > 0)
-        f->raise(f, &(struct front_event){.kind = EVENT_PRODUCERS_BACK});
+        f->raise(f, &(struct front_event){.kind = EVENT_PRODUCERS_BACK, .text = g->name});
     return r;
 }
 

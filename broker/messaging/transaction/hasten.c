@@ -10,14 +10,22 @@
 #include <stdlib.h>
 
 #include "broker/messaging/transaction/elsewhere.h"
+#include "broker/messaging/transaction/transactions.h"
 #include "broker/pipeline/request/gate.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
+#include "common/base/table.h"
 #include "common/runtime/pieces.h"
 #include "proto/command.pb-c.h"
 
 #define SOON_MS  5000u
 #define AGAIN_MS 100u /* after an entry that the log did not take */
+
+/* A producer group that has come. Apply limits the groups with undecided transactions, and so these. */
+struct returned {
+    UT_hash_handle hh;
+    char name[];
+};
 
 struct hasten {
     struct front *f;
@@ -26,7 +34,34 @@ struct hasten {
     struct timer again;
     bool busy, once_more;
     uint64_t from, next; /* positions of half messages: where this piece began, and where the next one does */
+    struct returned *returned, *returned_since; /* The groups of this pass, and those of the next. */
 };
+
+static bool has_group(const struct returned *set, struct str name)
+{
+    const struct returned *found;
+    HASH_FIND(hh, set, name.p, name.len, found);
+    return found;
+}
+
+static void drop_groups(struct returned **set)
+{
+    struct returned *r = *set;
+    HASH_CLEAR(hh, *set);
+    for (struct returned *next; r; r = next) {
+        next = r->hh.next;
+        free(r);
+    }
+}
+
+static void rewind_pass(struct hasten *h)
+{
+    drop_groups(&h->returned);
+    h->returned = h->returned_since;
+    h->returned_since = NULL;
+    h->once_more = false;
+    h->next = 0;
+}
 
 static void on_applied(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
@@ -41,10 +76,12 @@ static void on_applied(void *ctx, int err, const struct dl_entry *e, const struc
     }
 }
 
-/* Its group was away when somebody was looked for last, and is here now. */
+/* Its group is here now. It was away when somebody was looked for last, or has come during a pause that has grown. */
 static bool is_awaited(const struct hasten *h, const struct half *half, uint64_t now_ms)
 {
-    return half->missed_ms > 0 && half->due_ms > now_ms + SOON_MS &&
+    bool has_grown = h->f->settings->check_max == 0 && half->checks > CHECKS_STEADY;
+    bool was_away = half->missed_ms > 0 || (has_grown && has_group(h->returned, str_of(half->group)));
+    return was_away && half->due_ms > now_ms + SOON_MS &&
            elsewhere_or_here(h->elsewhere, str_of(half->group));
 }
 
@@ -79,8 +116,7 @@ static bool next_piece(void *arg)
     uint32_t count = state_halves(h->f->state, h->next, halves, HALVES_AT_ONCE);
     if (count == 0) { /* that were all */
         h->busy = h->once_more;
-        h->once_more = false;
-        h->next = 0;
+        rewind_pass(h);
         return h->busy;
     }
     h->from = h->next;
@@ -100,10 +136,19 @@ void hasten_start(struct hasten *h)
         h->once_more = true;
     } else if (gate_can_write(h->f->gate) && state_half_count(h->f->state) > 0) {
         h->busy = true;
-        h->once_more = false;
-        h->next = 0;
+        rewind_pass(h);
         pieces_start(h->f->pieces, &h->work);
     }
+}
+
+void hasten_group(struct hasten *h, struct str group)
+{
+    if (gate_role(h->f->gate)->serving && !has_group(h->returned_since, group)) {
+        struct returned *r = mem_new(1, sizeof *r + group.len);
+        memcpy(r->name, group.p, group.len);
+        HASH_ADD_KEYPTR(hh, h->returned_since, r->name, group.len, r);
+    }
+    hasten_start(h);
 }
 
 struct hasten *hasten_new(struct front *f, struct elsewhere *elsewhere)
@@ -119,5 +164,7 @@ struct hasten *hasten_new(struct front *f, struct elsewhere *elsewhere)
 void hasten_free(struct hasten *h)
 {
     timer_release(&h->again);
+    drop_groups(&h->returned);
+    drop_groups(&h->returned_since);
     free(h);
 }

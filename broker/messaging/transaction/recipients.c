@@ -154,7 +154,9 @@ static void rank_candidates(struct recipients *r, const struct recipient_query *
 /* Returns the best of the candidates' classes that have used up their tries least often. */
 static enum recipient_class class_to_ask(const struct recipients *r, const struct unanswered *unanswered)
 {
-    uint32_t tries = (uint32_t)MAX(1, MIN(RECIPIENT_TRIES, r->f->settings->check_max / CLASSES));
+    int64_t check_max = r->f->settings->check_max;
+    uint32_t tries =
+        check_max == 0 ? RECIPIENT_TRIES : (uint32_t)MAX(1, MIN(RECIPIENT_TRIES, check_max / CLASSES));
     enum recipient_class best = class_of[r->ranks[0]];
     for (uint32_t i = 1; i < r->candidates.count; i++) {
         enum recipient_class each = class_of[r->ranks[i]];

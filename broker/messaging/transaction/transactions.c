@@ -14,8 +14,10 @@
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 
-#define IMMUNITY_MAX_S (365ll * 86400) /* a sender may put off the first question by so much */
-#define ABSENT_MAX_MS  600000u         /* the longest pause while no producer of the group is connected */
+#define IMMUNITY_MAX_S (365ll * 86400)   /* a sender may put off the first question by so much */
+#define ABSENT_MAX_MS  600000u           /* the longest pause while no producer of the group is connected */
+#define GROWN_MAX_MS   600000u           /* Pauses between check-backs grow up to this. */
+#define ASKING_MS      (3ull * 86400000) /* Without transactionCheckMax, check-backs go on so long. */
 #define NEW_TERM_MS    60000u /* RocketMQ's clients ask for routes, and send heartbeats, every 30 s */
 #define NEW_TERM_WAIT  5000u  /* ms */
 
@@ -49,13 +51,17 @@ void checks_follow_term(struct checks *c, dl_term_t term, uint64_t now_ms)
     c->term = term;
 }
 
-/* After so many checks. */
+/* After so many checks. A pause that grows is twice the configured one, then three times, and so on. */
 static uint64_t pause_ms(const struct transactions *transactions, uint32_t checks)
 {
+    const struct settings *s = transactions->f->settings;
     const struct delay_levels *levels = transactions->check_pauses;
-    if (levels->count == 0)
-        return (uint64_t)transactions->f->settings->check_interval_ms;
-    return levels->ms[checks < levels->count ? checks : levels->count - 1];
+    uint64_t ms =
+        levels->count == 0 ? (uint64_t)s->check_interval_ms : levels->ms[MIN(checks, levels->count - 1)];
+    uint32_t steady = MAX(CHECKS_STEADY, levels->count);
+    if (s->check_max != 0 || checks < steady || ms >= GROWN_MAX_MS)
+        return ms;
+    return MIN(ms * ((uint64_t)checks - steady + 2), GROWN_MAX_MS);
 }
 
 bool check_is_too_far(const struct transactions *transactions, const struct half *h, uint64_t now_ms)
@@ -69,9 +75,17 @@ bool check_is_too_far(const struct transactions *transactions, const struct half
     return (h->checks > 0 || h->missed_ms > 0) && h->due_ms > now_ms + longest_ms;
 }
 
+/* The due time counts, and not the present: after a long stop of the brokers, the producers are asked once more. */
+static bool is_asked_enough(const struct settings *s, const struct half *h)
+{
+    if (s->check_max != 0)
+        return h->checks >= s->check_max;
+    return h->checks >= CHECKS_STEADY && h->missed_ms == 0 && h->due_ms >= h->since_ms + ASKING_MS;
+}
+
 bool half_is_hopeless(const struct front *f, const struct half *h)
 {
-    return h->checks >= (uint64_t)f->settings->check_max && state_topic(f->state, STR(TOPIC_GIVEN_UP));
+    return is_asked_enough(f->settings, h) && state_topic(f->state, STR(TOPIC_GIVEN_UP));
 }
 
 bool check_needs_message(const struct transactions *transactions, const struct half *h)
@@ -249,7 +263,8 @@ void half_give_up(const struct transactions *transactions, const struct half *h,
     uint8_t text[MESSAGE_PROPERTIES_MAX];
     char reason[64] = "committed, but its topic is gone";
     if (answer != ANSWER_COMMIT)
-        snprintf(reason, sizeof reason, "asked %u times, never decided", h->checks);
+        snprintf(reason, sizeof reason, "asked %u times, %s", h->checks,
+                 is_asked_enough(f->settings, h) ? "never decided" : "and too many are undecided");
     struct str properties = properties_given_up(h, m->properties, reason, answers[answer], text);
     if (properties.p)
         m->properties = properties;

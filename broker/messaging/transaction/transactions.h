@@ -7,6 +7,10 @@
  *                                                    when one comes (hasten.h)
  *               --> asked transactionCheckMax times . given up: to TRANS_CHECK_MAX_TIME_TOPIC, for people to look at
  *
+ * By default transactionCheckMax is 0. Then the pauses grow after CHECKS_STEADY check-backs, up to 10 minutes, and the
+ * transaction is given up after three days. It has had at least CHECKS_STEADY check-backs by then, and a group that
+ * was away is asked once more. Near a limit of undecided transactions, some are given up earlier (surplus.h).
+ *
  * What is counted and when it is due again is in the log before anybody is asked, so the next leader goes on from
  * there. recipients.h chooses the member; one at another replica is asked through it (elsewhere.h). The answer is
  * an ordinary END_TRANSACTION (handle_end.c). Used by deliver.c, which looks at the agenda. Loop thread.
@@ -29,6 +33,7 @@ struct transactions {
 };
 
 #define CHECKS_AT_ONCE 512u /* as many as deliver.c looks at */
+#define CHECKS_STEADY  15u  /* So many check-backs keep RocketMQ's pace. It is RocketMQ's default maximum. */
 
 /* Of a message that was given up: how often its sender was asked, and its place in the queue of half messages. */
 #define PROPERTY_CHECKS      "TRANSACTION_CHECK_TIMES"
@@ -81,7 +86,7 @@ void checks_add(struct checks *c, const struct half *h, const uint8_t *bytes, ui
 void checks_propose(struct checks *c, struct proposals *proposals, proposed_fn done, void *ctx);
 void checks_ask(const struct checks *c);
 
-/* It was asked for often enough, and there is a place for it. */
+/* It was asked for long enough, and there is a place for it. */
 bool half_is_hopeless(const struct front *f, const struct half *h);
 /* Put it away: `m` is the half message. */
 void half_give_up(const struct transactions *transactions, const struct half *h, struct message *m,

@@ -338,8 +338,9 @@ const struct conf_row settings_rows[] = {
                  "interval between further transaction checks"),
     CONF_WORDS_ROW("transactionCheckLevels", check_levels, "",
                    "pauses between checks, as in messageDelayLevel, instead of the interval"),
-    CONF_INT_ROW("transactionCheckMax", check_max, "15", 1, 1000000, "checks",
-                 "checks before the message goes to TRANS_CHECK_MAX_TIME_TOPIC"),
+    CONF_INT_ROW("transactionCheckMax", check_max, "0", 0, 1000000, "checks",
+                 "checks before the message goes to TRANS_CHECK_MAX_TIME_TOPIC; 0: for three days, with "
+                 "growing pauses"),
     CONF_INT_ROW("transactionOutcomesKept", outcomes_kept, "1000000", 1, OUTCOMES_KEPT_MAX, "transactions",
                  "outcomes kept to answer repeated decisions; the leader's value applies"),
     CONF_INT_ROW(

@@ -44,7 +44,7 @@ enum event_kind {
     EVENT_ARRIVAL,         /* `arrival`: a queue has new messages. It comes from within apply. */
     EVENT_SUBSCRIBERS,     /* `topic_uid`: a consumer group has begun or ceased to want this topic. */
     EVENT_STATIC_PROGRESS, /* `topic_uid`: EVENT_HOLDS_BACK may have another answer now. */
-    EVENT_PRODUCERS_BACK,  /* A producer group has come of which nobody was connected to any replica. */
+    EVENT_PRODUCERS_BACK, /* The producer group `text` has come, of which nobody was connected to any replica. */
     EVENT_BROKERS_CHANGED, /* A broker was met or forgotten. */
     EVENT_CREATED,         /* `created`: a topic or group was created automatically. */
     EVENT_HEARTBEAT,       /* `heartbeat` */

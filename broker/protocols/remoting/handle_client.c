@@ -86,7 +86,7 @@ static void join_producer(const struct client_handlers *handlers, struct str nam
     bool was_away = !clients_group(handlers->f->clients, CLIENT_PRODUCER, name);
     if (join(handlers->f, CLIENT_PRODUCER, name, who, refusal) && was_away &&
         state_half_count_of(handlers->f->state, name) > 0)
-        hasten_start(handlers->hasten);
+        hasten_group(handlers->hasten, name);
 }
 
 /* The digest is a sum, since clients list their topics in any order. They add the retry topic by themselves, or not. */

@@ -443,6 +443,11 @@ uint32_t state_half_count_of(const struct state *s, struct str group)
     return g ? g->halves.count : 0;
 }
 
+uint32_t state_half_group_count(const struct state *s)
+{
+    return HASH_COUNT(s->half_groups);
+}
+
 const char *state_half_group(const struct state *s, uint32_t place, uint32_t *halves)
 {
     if (place >= s->half_ranking.count)

@@ -87,6 +87,11 @@ static void apply_level(struct state *s, const struct entry *e, const ProtobufCM
     meta_put(s);
 }
 
+const struct limits *state_limits(const struct state *s)
+{
+    return s->limits;
+}
+
 uint32_t state_level(const struct state *s)
 {
     return s->level;

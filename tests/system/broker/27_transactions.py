@@ -4,9 +4,10 @@
 import json
 import os
 import sys
+from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import SEND, Group, Refused, run, until  # noqa: E402
+from brokers import PROGRAM, SEND, Group, Refused, run, until  # noqa: E402
 
 END, CHECK, HEARTBEAT = 37, 39, 34
 COMMIT, ROLLBACK, UNKNOWN = 8, 12, 0
@@ -89,6 +90,24 @@ def asked_until_given_up(root):
     assert refusal(p.end, half, COMMIT) == 604
 
 
+def asked_after_a_long_outage_of_the_database(root):
+    """With the default settings. The commit is lost, and the producer's database is away for more than 15 check-backs."""
+    os.environ.update(CLOCK_PASSED=os.path.join(root, "passed"))
+    group = Group(root, 1, channelExpiredTimeout=3600000, serverChannelMaxIdleTimeSeconds=3600)
+    group.replicas[0].program = PROGRAM + "_fragile"
+    leader = group.start()
+    leader.client().put("T", b"first")
+    p = Producer(leader)
+    half, passed_s = p.half(b"paid"), 0
+    for pause_s in [6] + [30] * 15 + [60, 90, 120]:
+        passed_s += pause_s
+        Path(root, "passed.new").write_text(str(passed_s * 1000))
+        os.replace(Path(root, "passed.new"), os.environ["CLOCK_PASSED"])
+        assert p.asked()[0] == half
+        p.end(half, UNKNOWN if passed_s < 700 else COMMIT)
+    assert bodies(leader) == [b"paid"]
+
+
 def pending_halves_outlive_their_leader(root):
     group, leader = begin(root, 3, transactionTimeOut=1000, transactionCheckInterval=1000)
     p = Producer(leader)
@@ -141,5 +160,6 @@ def the_sender_is_asked_through_a_follower_and_after_a_failover(root):
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in (the_first_decision_counts, asked_until_given_up,
+                                             asked_after_a_long_outage_of_the_database,
                                              pending_halves_outlive_their_leader, asked_through_a_follower,
                                              the_sender_is_asked_through_a_follower_and_after_a_failover)]))

@@ -166,6 +166,7 @@ def test_changes_during_the_cut(root):
     ]
     assert "TIMER_DELAY_SEC" in records[-1].properties
     assert "\nbrokerName=broker-s\n" in (scene.store / "broker.conf").read_text()
+    assert "\ntransactionCheckMax=8640\n" in (scene.store / "broker.conf").read_text(), "three days, every 30 s"
 
 
 def test_a_commit_during_the_cut_settles_one_half(root):

@@ -71,9 +71,16 @@ def test_values_as_java_reads_them(root):
     output = plan(root, "\n".join([*lines, "maxMessageSize=64k", "brokerName=b ", "slaveReadEnable=false # as ever\n"]))
     named = re.findall(r"broker.conf:(\d): (\w+) has", output)
     assert named == [(str(i + 1), line.split("=")[0]) for i, line in enumerate(lines)] and "64k is left out" in output, output
-    wanted = {"fileReservedTime": "72", "transactionCheckMax": "15", "autoCreateTopicEnable": "false", "traceOn": "false",
+    wanted = {"fileReservedTime": "72", "transactionCheckMax": "0", "autoCreateTopicEnable": "false", "traceOn": "false",
               "deleteWhen": "05", "maxMessageSize": settings()["maxMessageSize"]}
     assert not wanted.items() - settings("-c", f"{root}/out/broker-n0.conf").items()
+
+
+def test_rocketmqs_default_of_check_backs_is_left_out(root):
+    for checks, wanted in ("15", "0"), ("16", "16"):
+        output = plan(root, f"brokerName=b\ntransactionCheckMax={checks}\n", out=checks)
+        assert ("is left out: it is RocketMQ's default" in output) == (wanted == "0"), output
+        assert settings("-c", f"{root}/{checks}/broker-n0.conf")["transactionCheckMax"] == wanted
 
 
 def test_acl_files_have_a_home(root):

@@ -2,12 +2,16 @@
 #include "tools/mqmigrate/export/java_settings.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "tools/mqmigrate/store/consume_queues.h"
 
-#define DEFAULT_LOG_FILE_BYTES   (1u << 30)
-#define DEFAULT_QUEUE_FILE_BYTES 6000000u
-#define LOG_FILE_BYTES_MIN       1024
+#define DEFAULT_LOG_FILE_BYTES    (1u << 30)
+#define DEFAULT_QUEUE_FILE_BYTES  6000000u
+#define DEFAULT_CHECK_INTERVAL_MS 30000
+#define DEFAULT_CHECK_MAX         15
+#define ASKING_MS                 (3ll * 86400000) /* Without transactionCheckMax, LedgerMQ asks so long. */
+#define LOG_FILE_BYTES_MIN        1024
 
 /* With another value, RocketMQ would not index the log, or would not read the tables. */
 static const struct {
@@ -39,7 +43,6 @@ static const char *const carried[] = {
     "recallMessageEnable",
     "transactionTimeOut",
     "transactionCheckInterval",
-    "transactionCheckMax",
     "aclEnable",
     "authenticationEnabled",
     "authorizationEnabled",
@@ -112,6 +115,20 @@ int java_settings_choose(const struct broker_conf *given, const struct broker_co
     return rc;
 }
 
+/* With 0, RocketMQ would give up at once. It gets the number of checks that lasts as long as LedgerMQ would ask. */
+static void put_check_max(const struct broker_conf *group, struct bld *text)
+{
+    int64_t checks, interval_ms;
+    if (!str_to_i64(str_of(broker_conf_get(group, "transactionCheckMax")), &checks))
+        return;
+    if (!str_to_i64(str_of(broker_conf_get(group, "transactionCheckInterval")), &interval_ms) ||
+        interval_ms < 1)
+        interval_ms = DEFAULT_CHECK_INTERVAL_MS;
+    if (checks == 0)
+        checks = MAX(ASKING_MS / interval_ms, DEFAULT_CHECK_MAX);
+    bld_fmt(text, "transactionCheckMax=%lld\n", (long long)checks);
+}
+
 int java_settings_write(const struct broker_conf *group, struct store_writer *w, struct err *err)
 {
     char root[PATH_MAX];
@@ -128,6 +145,7 @@ int java_settings_write(const struct broker_conf *group, struct store_writer *w,
         if (value)
             broker_conf_put(&text, carried[i], value);
     }
+    put_check_max(group, &text);
     const char *nameservers = broker_conf_get(group, "namesrvAddr");
     bld_fmt(&text,
             "# Set this when LedgerMQ's replicas are stopped, or both would register the broker name.\n");

@@ -184,6 +184,9 @@ static inline void rig_upgrade_to(uint32_t level)
 
 /* ---- requests tests share ---- */
 
+/* With this as settings.check_max, a transaction is given up when it is due, so a test needs no producer to ask. */
+#define GIVE_UP_UNASKED (-1)
+
 static inline void rig_stored(void *ctx, int err, const struct dl_entry *e, const struct state_result *r)
 {
     (void)ctx;

@@ -155,7 +155,7 @@ END_TEST
 START_TEST(silence_passes_the_check_back_on)
 {
     static const int orders[][13] = {{4, 4, 4, 3, 3, 3, 2, 2, 2, 1, 1, 1, 4}, {4, 3, 2}};
-    rig.settings.check_max = _i ? 3 : 15;
+    rig.settings.check_max = _i ? 3 : 0;
     join_and_use(1, "stranger", "U");
     join(2, "idle");
     join_and_use(3, "peer", "T");

@@ -707,7 +707,7 @@ START_TEST(committed_while_it_is_given_up)
     uint32_t errors = 0;
     log_set_sink(count_error, &errors);
     rig.settings.check_first_ms = 300;
-    rig.settings.check_max = 0;
+    rig.settings.check_max = GIVE_UP_UNASKED;
     struct place p = send_half(1, "");
     ask_end(2, &p, COMMIT);
     rig_until(rig.pending_count == 2);
@@ -723,7 +723,7 @@ END_TEST
 /* Its time has come, and it is not asked for any more. */
 static void give_up(const struct place *p)
 {
-    rig.settings.check_max = 0;
+    rig.settings.check_max = GIVE_UP_UNASKED;
     look(p, false, 0);
     ck_assert_ptr_null(state_half(rig.f.state, p->at));
 }
@@ -753,7 +753,7 @@ END_TEST
 START_TEST(no_place_for_what_is_given_up)
 {
     rig.settings.check_first_ms = 1;
-    rig.settings.check_max = 0;
+    rig.settings.check_max = GIVE_UP_UNASKED;
     Ledgermq__Command__TopicDelete gone = LEDGERMQ__COMMAND__TOPIC_DELETE__INIT;
     gone.name = (char *)TOPIC_GIVEN_UP;
     propose_command(rig.f.proposals, CMD_TOPIC_DELETE, &gone.base, rig_stored, NULL);
@@ -819,6 +819,10 @@ START_TEST(the_next_question)
     ck_assert_uint_eq(next_after(&c, 0, true), 1000);
     ck_assert_uint_eq(next_after(&c, 0, false), 1000);
     ck_assert_uint_eq(next_after(&c, 1, true), 120000);
+    ck_assert_uint_eq(next_after(&c, 14, true), 120000);
+    ck_assert_uint_eq(next_after(&c, 15, true), 240000);
+    ck_assert_uint_eq(next_after(&c, 900, true), 600000);
+    rig.settings.check_max = 1000;
     ck_assert_uint_eq(next_after(&c, 900, true), 120000);
     /* Whoever is away for long is looked for less often, but not in a leader's first minute. */
     missed_ms = 900000;

@@ -158,7 +158,7 @@ static void give_up(uint64_t half, char copy[MESSAGE_ID_CHARS + 1])
     struct index_row row;
     uint64_t min, max;
     uint32_t n;
-    rig.settings.check_max = 0;
+    rig.settings.check_max = GIVE_UP_UNASKED;
     now.position = half;
     now.next_ms = clock_wall_ms();
     all.halves = list;

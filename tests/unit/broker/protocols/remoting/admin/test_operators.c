@@ -139,7 +139,7 @@ START_TEST(given_up_and_asked_for_again)
     uint32_t n;
     char copy[MESSAGE_ID_CHARS + 1];
     rig.settings.check_first_ms = rig.settings.check_interval_ms = 1;
-    rig.settings.check_max = 0;
+    rig.settings.check_max = GIVE_UP_UNASKED;
     struct place half = send_half("a");
     wait_until_given_up(1);
     expect_outcome(&half, "GIVEN_UP");
@@ -150,7 +150,7 @@ START_TEST(given_up_and_asked_for_again)
     ck_assert_int_eq(state_rows(rig.f.state, STR(TOPIC_GIVEN_UP), 0, 0, 1, &row, &n), 0);
     message_id_format(&rig.f.store_host, row.position, copy);
     ck_assert_int_eq(resume(copy), RC_ILLEGAL_OPERATION);
-    rig.settings.check_max = 0;
+    rig.settings.check_max = GIVE_UP_UNASKED;
     wait_until_given_up(2);
     rig.settings.check_max = 15;
     ck_assert_int_eq(resume(copy), RC_SUCCESS);
