@@ -189,6 +189,7 @@ static void ask(struct introducer *in, struct str address, int32_t code, const s
         remoting_put_str(&out, "topic", str_of(t->name));
     remoting_put_bool(&out, "offsetsOnly", true); /* for 300: broadcasting groups must not get any */
     remoting_put_bool(&out, "broadcasters", true);
+    remoting_put_bool(&out, "claims", true);
     char sender[IDENTITY_TEXT_SIZE];
     if (code == QUERY_TOPIC_CONSUME_BY_WHO)
         remoting_put_str(&out, FIELD_SENDER, identity_text(in->f, sender));
@@ -233,12 +234,15 @@ static bool was_here_first(const struct introducer *in, struct str group, const 
 }
 
 /* Returns false if the group's offsets do not all fit now. */
-static bool introduce(struct introducer *in, struct str group, const struct topic *t, uint32_t *room)
+static bool introduce(struct introducer *in, struct str group, const struct topic *t, bool is_owed,
+                      uint32_t *room)
 {
     struct str topic = str_of(t->name);
     uint64_t known;
     if (!group_name_ok(group) || was_here_first(in, group, t))
         return true;
+    in->writes +=
+        reader_tracker_introduce_claim(in->reader_tracker, group, t, is_owed, on_member_recorded, in);
     uint32_t room_before = *room;
     for (uint32_t id = 0; id < t->read_queues; id++) {
         if (gather_offset(in->gather, group, topic, id, &known) == 0)
@@ -276,8 +280,14 @@ static void on_groups(void *arg, int err, const struct remoting_cmd *answer)
     const struct json *group = take_answer(in, err, answer, "groupList", &doc);
     const struct topic *t = doc ? current_topic(in) : NULL;
     uint32_t room = OFFSETS_AT_ONCE;
-    while (t && group && introduce(in, json_str(group), t, &room))
-        group = group->next;
+    /* Both lists are in the same order. If the peer's tables changed between them, the later groups count as owed. */
+    const struct json *not_owed = t ? json_first(json_root(doc), "notOwed") : NULL;
+    for (; t && group; group = group->next) {
+        bool is_owed = !not_owed || !str_eq(json_str(not_owed), json_str(group));
+        if (!introduce(in, json_str(group), t, is_owed, &room))
+            break;
+        not_owed = is_owed ? not_owed : not_owed->next;
+    }
     bool has_members_left = t && !introduce_broadcasters(in, json_first(json_root(doc), "broadcasters"), t);
     if ((t && group) || has_members_left)
         try_later(in);

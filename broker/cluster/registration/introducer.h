@@ -6,7 +6,8 @@
  *
  *   nameserver: who else has it? (105) --> each of those: who has offsets on it? (300) --> commit offset 0 for them
  *
- * The same answer names the broadcasting members, which become readers here (READER_INTRODUCED).
+ * The same answer names the broadcasting members and the groups that have not committed yet, which become readers
+ * here. A group that is not owed the topic there gets its offsets too, but is not owed it here until it returns.
  *
  * Each leader does so for the topics without a message older than YOUNG_MS. Any group is told to begin at 0 there, so
  * repeating it changes nothing that a consumer gets. Whatever its age, a topic is also looked at until each other

@@ -178,6 +178,16 @@ static bool names_kept_messages(const struct state *s, struct str group, const s
     return group.len == 0 || str_is(group, t->name + strlen(DLQ_PREFIX));
 }
 
+/* Such a cursor would go on holding the messages after its row has gone. */
+static bool has_unread_behind_cursor(const struct front *f, const struct reader_id *id, const struct topic *t)
+{
+    if (!t || id->light_queue.len == 0 || state_level(f->state) < LEVEL_OWED)
+        return false;
+    const struct light_queue *q = light_find(f->state, (struct light_name){t->uid, id->light_queue});
+    struct light_progress progress = light_progress(f->state, q, id->group);
+    return progress.is_stored && progress.offset < light_end(q) && claim_of(f, id->group, t) != CLAIM_NONE;
+}
+
 void handle_reader_release(struct request *req)
 {
     const struct front *f = req->context;
@@ -192,6 +202,12 @@ void handle_reader_release(struct request *req)
     bool is_reader = id.group.len > 0 && reader_key(&id, key) > 0 &&
                      (is_whole_topic ? reads_topic(f->state, id, t) : state_reader(f->state, &id) != NULL);
     bool releases_kept = is_whole_topic && names_kept_messages(f->state, id.group, t, is_reader);
+    if (has_unread_behind_cursor(f, &id, t)) {
+        reply_code(&req->reply, RC_ILLEGAL_OPERATION,
+                   "the group has an offset on this lite topic: move it with resetLiteOffset, or release the "
+                   "group from the whole topic");
+        return;
+    }
     if (!is_reader && !releases_kept) {
         reply_code(&req->reply, RC_QUERY_NOT_FOUND, "no such reader is known%s",
                    state_level(f->state) < LEVEL_OWED

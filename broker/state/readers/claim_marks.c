@@ -110,7 +110,10 @@ static void judge_pair(struct state *s, const struct topic *t, struct str group,
                        const Ledgermq__Command__ReaderChange *change)
 {
     const struct claim_mark *mark = find(s, t->uid, group);
-    if (!state_has_offsets(s, group, t) || (mark && mark->kind != CLAIM_MARK_IDLE))
+    bool has_offsets = state_has_offsets(s, group, t);
+    if (change->action == READER_INHERITED && !has_offsets && !mark)
+        put(s, t->uid, group, CLAIM_MARK_INHERITED, 0, 0);
+    if (!has_offsets || (mark && mark->kind != CLAIM_MARK_IDLE))
         return;
     uint64_t idle_ms = mark ? mark->idle_ms : 0;
     if (change->action == READER_IDLE)
@@ -157,7 +160,7 @@ void claim_marks_apply(struct state *s, const Ledgermq__Command__ReaderChange *c
 
 /* ---- changes of other tables ---- */
 
-static bool has_offsets(struct state *s, struct str group)
+static bool has_any_offsets(struct state *s, struct str group)
 {
     struct walk walk;
     state_walk_progress_of_group(s, group, &walk);
@@ -171,7 +174,7 @@ static bool has_offsets(struct state *s, struct str group)
 void claim_marks_on_group_put(struct state *s, struct str group, bool is_automatic)
 {
     uint64_t now_ms = state_retention(s)->clock_ms != 0 ? state_retention(s)->clock_ms : s->clock_ms;
-    if (s->level >= LEVEL_OWED && is_automatic && !has_offsets(s, group))
+    if (s->level >= LEVEL_OWED && is_automatic && !has_any_offsets(s, group))
         put(s, 0, group, CLAIM_MARK_NEW, now_ms, now_ms);
     else
         drop(s, find(s, 0, group));
@@ -300,5 +303,5 @@ bool state_has_lasting_claim(const struct state *s, struct str group, const stru
 
 bool state_group_has_remains(struct state *s, struct str group)
 {
-    return has_offsets(s, group) || light_group_find(s, 0, group) || state_retry_topic(s, group);
+    return has_any_offsets(s, group) || light_group_find(s, 0, group) || state_retry_topic(s, group);
 }

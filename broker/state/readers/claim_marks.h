@@ -25,6 +25,7 @@ enum claim_mark_kind {
     CLAIM_MARK_LEFT,
     CLAIM_MARK_BEHIND,
     CLAIM_MARK_RELEASED,
+    CLAIM_MARK_INHERITED, /* It came with the topic from a broker group at which it was not owed. */
     /* These are on a group, and go when an operator creates or changes it, or sets its offsets. */
     CLAIM_MARK_NEW, /* It was created by its first use, and is still owed. */
     CLAIM_MARK_TRIAL,
@@ -69,6 +70,8 @@ const struct topic *state_retry_topic(const struct state *s, struct str group);
 bool state_has_lasting_claim(const struct state *s, struct str group, const struct topic *t);
 /* Returns true if the group has offsets, cursors on plain light queues, or a retry topic. */
 bool state_group_has_remains(struct state *s, struct str group);
+/* Returns true if the catalogue shows that a group which was created here by its first use is no trial group. */
+bool state_is_ordinary_elsewhere(const struct state *s, struct str group);
 
 /* ---- for broker/state ---- */
 

@@ -13,6 +13,7 @@
 
 #include "broker/state/state.h"
 #include "common/base/table.h"
+#include "proto/command.pb-c.h"
 
 /* Apply enforces these, so another value needs a new level. */
 #define READER_ROWS_MAX    250000u /* Limits the rows. */
@@ -35,13 +36,14 @@ enum reader_action {
     /* From LEVEL_OWED. This one is an operator's, has no group, and sets the topic's release mark. */
     READER_RELEASE_KEPT,
     /* The others change only the marks of claim_marks.h. */
-    READER_RETURNED, /* The group has been seen, on this topic unless its uid is 0. */
-    READER_IDLE,     /* It has run without the topic for time_ms more. */
-    READER_LEFT,     /* It has left the topic, if it has been idle for time_ms. */
-    READER_BEHIND,   /* The review has found it absent, and behind the beginning of a queue. */
-    READER_REVIEWED, /* The review is over. */
-    READER_ABSENT,   /* The new group is a trial group, if it was last seen at time_ms. */
-    READER_UNMARKED, /* The mark on the whole group goes. */
+    READER_RETURNED,  /* The group has been seen, on this topic unless its uid is 0. */
+    READER_IDLE,      /* It has run without the topic for time_ms more. */
+    READER_LEFT,      /* It has left the topic, if it has been idle for time_ms. */
+    READER_BEHIND,    /* The review has found it absent, and behind the beginning of a queue. */
+    READER_INHERITED, /* It is about to be introduced by a broker group at which it is not owed. */
+    READER_REVIEWED,  /* The review is over. */
+    READER_ABSENT,    /* The new group is a trial group, if it was last seen at time_ms. */
+    READER_UNMARKED,  /* The mark on the whole group goes. */
 };
 
 struct reader_id {
@@ -83,6 +85,9 @@ void state_walk_readers(struct state *s, struct walk *w);
 
 /* Returns the position before which an operator has given up the messages of a topic or lite topic, or 0. */
 dl_pos_t state_released_before(const struct state *s, uint32_t topic_uid, struct str lite_topic);
+
+/* For apply, in offsets.c: an operator's reset gives up what it skips, also for broadcasting members that are stopped. */
+void readers_on_reset(struct state *s, const Ledgermq__Command__OffsetsReset *reset);
 
 /* Returns true for dead letters and for transactions that were given up, which are kept for an operator. */
 bool topic_is_kept_for_operator(const struct topic *t);

@@ -17,6 +17,7 @@
 
 #include "broker/state/internal.h"
 #include "broker/state/readers/claim_marks.h"
+#include "broker/state/readers/readers.h"
 #include "broker/state/tables/request_modes.h"
 #include "common/base/table_sparse.h"
 
@@ -417,6 +418,7 @@ static void apply_reset(struct state *s, const struct entry *e, const ProtobufCM
     }
     if (!reset_check(s, reset))
         return;
+    readers_on_reset(s, reset);
     for (size_t i = 0; i < reset->n_queues; i++) {
         const Ledgermq__Command__OffsetReset *q = reset->queues[i];
         struct reset_mark mark = {.entry = e->index, .offset = (uint64_t)q->offset};

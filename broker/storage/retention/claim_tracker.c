@@ -6,7 +6,6 @@
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
-#include "broker/state/catalogue/table.h"
 #include "broker/state/readers/claim_marks.h"
 #include "broker/state/tables/drains.h"
 #include "broker/storage/retention/age_clock.h"
@@ -244,31 +243,6 @@ static void sweep_pair(struct claim_tracker *c, const struct progress *p)
 
 /* ---- trial groups ---- */
 
-/* An experiment is created on all broker groups at about the same time, and with the same settings. Any other record
- * in the catalogue comes from an operator, or from a group that has run for longer. */
-static bool is_ordinary_elsewhere(const struct state *state, struct str group)
-{
-    const struct catalogue *catalogue = state_catalogue(state);
-    if (!catalogue)
-        return false;
-    char text[OBJECT_NAME_SIZE];
-    struct str object = object_of(KIND_GROUP, group, text);
-    struct record_span records =
-        shard_field(&catalogue->shards[object_shard(object)], object, STR(FIELD_DEFINITION));
-    const struct group *own = state_group(state, group);
-    uint64_t first_ms = UINT64_MAX, last_ms = 0;
-    for (uint32_t i = 0; i < records.count; i++) {
-        const struct catalogue_record *r = records.at[i];
-        if (!r->is_set)
-            continue;
-        if (r->member.len == 0 || !own || !str_is(r->value, own->config_json))
-            return true;
-        first_ms = MIN(first_ms, r->time_ms);
-        last_ms = MAX(last_ms, r->time_ms);
-    }
-    return last_ms > first_ms && last_ms - first_ms >= CLAIM_TRIAL_MS;
-}
-
 static bool has_waited_for_returns(const struct claim_tracker *c)
 {
     return c->round_from_ms - c->leads_from_ms >= MIN(expiry_ms(c), RETURN_MS);
@@ -281,7 +255,7 @@ static void sweep_mark(struct claim_tracker *c, const struct claim_mark *mark)
         change_claim(c, NULL, mark->group, READER_UNMARKED, 0);
     if (mark->kind != CLAIM_MARK_NEW && mark->kind != CLAIM_MARK_TRIAL)
         return;
-    if (is_ordinary_elsewhere(f->state, mark->group))
+    if (state_is_ordinary_elsewhere(f->state, mark->group))
         change_claim(c, NULL, mark->group, READER_UNMARKED, 0);
     else if (clients_group(f->clients, CLIENT_CONSUMER, mark->group))
         note_group(c, mark->group, false);

@@ -21,6 +21,15 @@ static const struct {
     [CLAIM_LEFT] = {CLAIM_NONE, "left", "the group has run without this topic for readerExpiryMs"},
     [CLAIM_BEHIND] = {CLAIM_NONE, "behind",
                       "the group was absent, and behind the oldest message, at an upgrade or import"},
+    [CLAIM_INHERITED] = {CLAIM_NONE, "inherited",
+                         "it was not owed at the broker group that had the topic first"},
+};
+
+static const enum claim_reason reason_of_mark[] = {
+    [CLAIM_MARK_LEFT] = CLAIM_LEFT,
+    [CLAIM_MARK_BEHIND] = CLAIM_BEHIND,
+    [CLAIM_MARK_RELEASED] = CLAIM_RELEASED,
+    [CLAIM_MARK_INHERITED] = CLAIM_INHERITED,
 };
 
 /* The outbox's offsets say what the broker has yet to forward. The last two are RocketMQ's monitor and proxy. */
@@ -58,9 +67,7 @@ enum claim_reason claim_reason_of(const struct front *f, struct str group, const
         return CLAIM_DELETED;
     const struct claim_mark *of_pair = t ? state_claim_mark(f->state, t->uid, group) : NULL;
     if (of_pair && of_pair->kind != CLAIM_MARK_IDLE)
-        return of_pair->kind == CLAIM_MARK_LEFT     ? CLAIM_LEFT
-               : of_pair->kind == CLAIM_MARK_BEHIND ? CLAIM_BEHIND
-                                                    : CLAIM_RELEASED;
+        return reason_of_mark[of_pair->kind];
     return of_group && of_group->kind == CLAIM_MARK_TRIAL ? CLAIM_TRIED : CLAIM_SUBSCRIBED;
 }
 

@@ -25,10 +25,12 @@ enum claim_reason {
     CLAIM_TRIED,
     CLAIM_SYSTEM_GROUP,
     CLAIM_TRACES,
+    /* The rest come from marks. */
     CLAIM_DELETED,
     CLAIM_RELEASED,
     CLAIM_LEFT,
     CLAIM_BEHIND,
+    CLAIM_INHERITED,
 };
 
 /* Returns why claim_of answers as it does. */
@@ -37,5 +39,10 @@ enum claim_reason claim_reason_of(const struct front *f, struct str group, const
 const char *claim_name(enum claim claim);
 const char *claim_reason_name(enum claim_reason reason);
 const char *claim_reason_text(enum claim_reason reason);
+
+static inline bool claim_is_ended_by_mark(enum claim_reason reason)
+{
+    return reason >= CLAIM_DELETED;
+}
 
 #endif

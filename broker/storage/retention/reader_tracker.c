@@ -10,11 +10,13 @@
 #include "broker/pipeline/request/standby.h"
 #include "broker/state/light/config.h"
 #include "broker/state/light/light.h"
+#include "broker/state/readers/claim_marks.h"
 #include "broker/state/readers/peer_groups.h"
 #include "broker/state/retention/retention.h"
 #include "broker/storage/retention/age_clock.h"
 #include "broker/storage/retention/agreement.h"
 #include "broker/storage/retention/claim_tracker.h"
+#include "broker/storage/retention/claims.h"
 #include "broker/storage/retention/reader_place.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -472,14 +474,43 @@ bool reader_tracker_introduce(struct reader_tracker *reader_tracker, const struc
 {
     const struct front *f = reader_tracker->f;
     uint8_t key[READER_KEY_MAX];
-    if (!is_recording(f) || state_level(f->state) < LEVEL_CATALOGUE || member->client.len == 0 ||
+    bool is_member = member->client.len > 0;
+    if (!is_recording(f) || state_level(f->state) < (is_member ? LEVEL_CATALOGUE : LEVEL_OWED) ||
         !group_name_ok(member->group) || reader_key(member, key) == 0 || !may_record(f, member))
         return false;
     const struct known_reader *row = state_reader(f->state, member);
-    if (row ? row->first_queues == 0 : !has_room(f, member))
+    if (row ? !is_member || row->first_queues == 0 : !has_room(f, member))
+        return false;
+    if (!is_member &&
+        state_has_offsets(f->state, member->group, state_topic_by_uid(f->state, member->topic_uid)))
         return false;
     front_want_group(f, member->group, false);
-    propose_one(reader_tracker, key, READER_INTRODUCED, done, arg);
+    propose_one(reader_tracker, key, is_member ? READER_INTRODUCED : READER_SEEN, done, arg);
+    return true;
+}
+
+bool reader_tracker_introduce_claim(struct reader_tracker *reader_tracker, struct str group,
+                                    const struct topic *topic, bool is_owed, proposed_fn done, void *arg)
+{
+    const struct front *f = reader_tracker->f;
+    struct reader_id id = {topic->uid, STR(""), group, STR("")};
+    bool is_new = !state_has_offsets(f->state, group, topic) && !state_reader(f->state, &id);
+    enum claim_reason reason = claim_reason_of(f, group, topic);
+    enum reader_action action;
+    if (!is_owed && is_new && !state_claim_mark(f->state, topic->uid, group)) {
+        action = READER_INHERITED;
+    } else if (is_owed && reason == CLAIM_INHERITED) {
+        action = READER_RETURNED;
+    } else if (is_owed && is_new && reason == CLAIM_DELETED) { /* It has been created again over there. */
+        action = READER_UNMARKED;
+        id.topic_uid = 0;
+    } else {
+        return false;
+    }
+    uint8_t key[READER_KEY_MAX];
+    if (!is_recording(f) || state_level(f->state) < LEVEL_OWED || reader_key(&id, key) == 0)
+        return false;
+    propose_one(reader_tracker, key, action, done, arg);
     return true;
 }
 

@@ -51,7 +51,12 @@ bool reader_tracker_on_pull(struct reader_tracker *reader_tracker, const struct 
  * an introduced member. If it were served, it would get the queue's later messages before the first ones. */
 bool reader_tracker_awaits_heartbeat(struct reader_tracker *reader_tracker, const struct pending *pull,
                                      struct str group, const struct topic *topic, uint32_t queue_id);
-/* Records a broadcasting member that another broker group knows. Returns true if `done` will be called. */
+/* Call it before a group that another broker group knows gets its offsets here. `is_owed` is what that one says. The
+ * group is owed here if any of them says so. Returns true if `done` will be called. */
+bool reader_tracker_introduce_claim(struct reader_tracker *reader_tracker, struct str group,
+                                    const struct topic *topic, bool is_owed, proposed_fn done, void *arg);
+/* Records a broadcasting member, or a group without offsets, that another broker group knows. Returns true if `done`
+ * will be called. */
 bool reader_tracker_introduce(struct reader_tracker *reader_tracker, const struct reader_id *member,
                               proposed_fn done, void *arg);
 /* The group pulls from or subscribes to a light queue or lite topic, which need not exist. */

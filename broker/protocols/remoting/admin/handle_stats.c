@@ -14,6 +14,8 @@
 #include "broker/pipeline/responses/answer.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/readers/readers.h"
+#include "broker/storage/retention/claims.h"
+#include "broker/storage/retention/reader_tracker.h"
 #include "common/base/clock.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
@@ -107,6 +109,7 @@ struct names_answer {
     double tps;
     uint64_t lag, in_flight; /* sums */
     bool offsets_only;       /* of 300, a field of our own: a subscription alone does not count */
+    bool with_claims;        /* of 300, another one: see introducer.h */
 };
 
 static void add_name(struct names_answer *n, const char *text)
@@ -199,6 +202,32 @@ static bool find_reader(struct answer *a)
     return true;
 }
 
+static void begin_groups(struct answer *a, const char *key, bool (*next)(struct answer *a))
+{
+    jw_end_array(&a->w);
+    jw_put_array(&a->w, key);
+    state_walk_progress_on_topic(a->f->state, str_of(((struct names_answer *)a)->about), answer_new_walk(a));
+    a->next = next;
+}
+
+/* Names the groups that a mark leaves without a claim. Every broker group knows the system groups and traces itself. */
+static bool write_not_owed(struct answer *a)
+{
+    const struct progress *p = walk_next(&a->walk);
+    if (!p)
+        begin_groups(a, "groupList", find_reader);
+    else if (claim_is_ended_by_mark(claim_reason_of(a->f, p->group, p->topic)))
+        jw_str(&a->w, p->group);
+    return true;
+}
+
+static bool is_introduced(const struct names_answer *n, const struct known_reader *r)
+{
+    return r->id.client.len > 0 ||
+           (n->with_claims && r->id.light_queue.len == 0 && !r->members && !reader_is_release_mark(r) &&
+            !reader_tracker_is_redundant(n->answer.f->state, r));
+}
+
 /* Another broker group also wants the broadcasting members, which have no offsets. The groups follow them. */
 static bool write_broadcasters(struct answer *a)
 {
@@ -207,13 +236,11 @@ static bool write_broadcasters(struct answer *a)
     for (uint32_t i = 0; i < READERS_AT_ONCE; i++) {
         const struct known_reader *r = t ? walk_next(&a->walk) : NULL;
         if (!r) {
-            jw_end_array(&a->w);
-            jw_put_array(&a->w, "groupList");
-            state_walk_progress_on_topic(a->f->state, str_of(n->about), answer_new_walk(a));
-            a->next = find_reader;
+            begin_groups(a, n->with_claims ? "notOwed" : "groupList",
+                         n->with_claims ? write_not_owed : find_reader);
             break;
         }
-        if (r->id.topic_uid != t->uid || r->id.client.len == 0)
+        if (r->id.topic_uid != t->uid || !is_introduced(n, r))
             continue;
         jw_object(&a->w);
         jw_put_str(&a->w, "group", r->id.group);
@@ -231,6 +258,7 @@ void handle_topic_groups(struct request *req)
     struct str topic = is_stranger ? STR("") : remoting_str(req->cmd, "topic");
     struct names_answer *n = names_answer_new(req, topic, find_reader, write_name);
     n->offsets_only = remoting_bool_or(req->cmd, "offsetsOnly", false);
+    n->with_claims = remoting_bool_or(req->cmd, "claims", false);
     if (remoting_bool_or(req->cmd, "broadcasters", false)) {
         n->answer.next = write_broadcasters;
         state_walk_readers(f->state, &n->answer.walk);

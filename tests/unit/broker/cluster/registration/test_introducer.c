@@ -5,6 +5,7 @@
 #define RIG_MODULES MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/cluster/registration/introducer.h"
 #include "broker/state/readers/peer_groups.h"
+#include "broker/storage/retention/claims.h"
 #include "common/rpc/caller.h"
 #include "tests/unit/broker/process/backlog_rig.h"
 
@@ -26,6 +27,8 @@ static uint64_t skipped_ms;
 
 /* How broker-b appears. It has the topic T, which the group "old" reads. */
 static enum peer { UNREACHABLE, ABSENT, ONLY_IN_ROSTER, UNKNOWN, UP, UP_WITHOUT_TOPIC } peer = UNKNOWN;
+
+static const char *peer_groups = "{groupList:[\"old\"]}";
 
 uint64_t clock_mono_ms(void)
 {
@@ -93,7 +96,7 @@ static const char *answer_about_peer(int32_t code)
     if (code == ABSENT_BROKERS)
         return peer == ABSENT ? answers[0].body : "[]";
     if (code == QUERY_TOPIC_CONSUME_BY_WHO)
-        return peer == UP ? "{groupList:[\"old\"]}" : NULL;
+        return peer == UP ? peer_groups : NULL;
     if (code == GET_BROKER_CLUSTER_INFO && (is_routed || peer == UP_WITHOUT_TOPIC))
         return LISTED_PEER;
     return is_routed ? "{brokerDatas:[{brokerName:\"broker-b\",brokerAddrs:{0:\"127.0.0.1:1\"}}]}" : "{}";
@@ -290,6 +293,54 @@ START_TEST(a_second_absence_has_a_week_of_its_own)
 }
 END_TEST
 
+static enum claim_reason reason_on_topic(const char *group)
+{
+    return claim_reason_of(&rig.f, str_of(group), state_topic(rig.f.state, STR("T")));
+}
+
+START_TEST(a_group_brings_its_claim_along)
+{
+    peer_groups = "{broadcasters:[{group:\"fresh\",clientId:\"\"}],notOwed:[\"gone\"],"
+                  "groupList:[\"old\",\"gone\",\"other\"]}";
+    struct introducer *in = add_topic(UP);
+    struct reader_id fresh = {state_topic(rig.f.state, STR("T"))->uid, STR(""), STR("fresh"), STR("")};
+    ck_assert_ptr_nonnull(state_reader(rig.f.state, &fresh));
+    ck_assert_int_eq(reason_on_topic("old"), CLAIM_SUBSCRIBED);
+    ck_assert_int_eq(reason_on_topic("gone"), CLAIM_INHERITED);
+    ck_assert_int_eq(reason_on_topic("other"), CLAIM_SUBSCRIBED);
+    expect_first_message("gone", true);
+    rig_settle_until(reason_on_topic("gone") == CLAIM_SUBSCRIBED);
+    introducer_free(in);
+}
+END_TEST
+
+START_TEST(a_group_is_owed_if_any_answer_says_so)
+{
+    static const char *const said[] = {"{notOwed:[\"old\"],groupList:[\"old\"]}", "{groupList:[\"old\"]}"};
+    peer = UP;
+    force_queues(1);
+    for (int i = 0; i < 2; i++) {
+        peer_groups = said[(i + _i) % 2];
+        struct introducer *in = introducer_new(&rig.f, rig.m.gather, rig.m.reader_tracker, NULL, NULL);
+        pass_seconds(in, 10);
+        introducer_free(in);
+        ck_assert_int_eq(reason_on_topic("old"), i + _i == 0 ? CLAIM_INHERITED : CLAIM_SUBSCRIBED);
+    }
+}
+END_TEST
+
+START_TEST(a_group_that_was_deleted_here_is_owed_when_a_peer_has_it_again)
+{
+    succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "Earlier"));
+    commit("old", "Earlier", 0, 0);
+    succeeds(call(DELETE_SUBSCRIPTIONGROUP, "groupName", "old"));
+    ck_assert_int_eq(claim_of(&rig.f, STR("old"), NULL), CLAIM_NONE);
+    struct introducer *in = add_topic(UP);
+    ck_assert_int_eq(reason_on_topic("old"), CLAIM_SUBSCRIBED);
+    introducer_free(in);
+}
+END_TEST
+
 int main(void)
 {
     Suite *s = suite_create("broker/cluster/registration/introducer");
@@ -304,6 +355,9 @@ int main(void)
     tcase_add_test(t, topics_from_before_the_upgrade_await_nobody);
     tcase_add_test(t, old_topics_do_not_await_a_broker_group_that_is_being_added);
     tcase_add_test(t, a_second_absence_has_a_week_of_its_own);
+    tcase_add_test(t, a_group_brings_its_claim_along);
+    tcase_add_loop_test(t, a_group_is_owed_if_any_answer_says_so, 0, 2);
+    tcase_add_test(t, a_group_that_was_deleted_here_is_owed_when_a_peer_has_it_again);
     suite_add_tcase(s, t);
     return rig_main(s);
 }

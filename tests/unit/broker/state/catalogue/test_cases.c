@@ -1,5 +1,6 @@
 /* test_cases.c - what the catalogue does with conflicts, new groups, restores and bad input, case by case. */
 #include "broker/state/catalogue/identity.h"
+#include "broker/state/readers/claim_marks.h"
 #include "broker/state/tables/request_modes.h"
 #include "tests/unit/broker/state/catalogue/groups.h"
 
@@ -25,6 +26,52 @@ static void add_group(void)
     inherit(c);
     settle(pull);
 }
+
+/* ---- trial groups ---- */
+
+static void create_by_use(struct member *g)
+{
+    ck_assert(
+        COMMIT(g, GROUP_PUT, GroupPut, group_put, .name = "g", .config_json = "{}", .create_only = true));
+}
+
+static bool may_be_trial(const struct member *g)
+{
+    return state_claim_mark(g->state, 0, STR("g")) && !state_is_ordinary_elsewhere(g->state, STR("g"));
+}
+
+START_TEST(a_group_that_is_an_hour_older_elsewhere_is_no_trial)
+{
+    create_by_use(a);
+    b->wall_ms = a->wall_ms + CLAIM_TRIAL_MS - 2 + (uint64_t)_i;
+    create_by_use(b);
+    settle(pull);
+    ck_assert_int_eq(may_be_trial(b), _i == 0);
+}
+END_TEST
+
+START_TEST(a_group_that_an_operator_has_changed_elsewhere_is_no_trial)
+{
+    create_by_use(a);
+    create_by_use(b);
+    if (_i == 0)
+        ck_assert(put_group(a, "{\"retryMaxTimes\":3}"));
+    else
+        share(a, "Group:g", "*");
+    settle(pull);
+    ck_assert(!may_be_trial(b));
+}
+END_TEST
+
+START_TEST(a_group_that_a_new_member_inherits_is_no_trial)
+{
+    create_by_use(a);
+    create_by_use(b);
+    add_group();
+    create_by_use(c);
+    ck_assert(!may_be_trial(c));
+}
+END_TEST
 
 /* ---- access ---- */
 
@@ -495,6 +542,9 @@ int main(void)
     Suite *suite = suite_create("the catalogue");
     TCase *tc = tcase_create("cases");
     tcase_add_checked_fixture(tc, begin, end_groups);
+    tcase_add_loop_test(tc, a_group_that_is_an_hour_older_elsewhere_is_no_trial, 0, 2);
+    tcase_add_loop_test(tc, a_group_that_an_operator_has_changed_elsewhere_is_no_trial, 0, 2);
+    tcase_add_test(tc, a_group_that_a_new_member_inherits_is_no_trial);
     tcase_add_test(tc, a_change_for_one_group_stays_there_and_others_leave_it_alone);
     tcase_add_loop_test(tc, of_two_concurrent_rules_the_stricter_parts_hold, 0, 4);
     tcase_add_test(tc, two_concurrent_passwords_disable_the_user_but_not_the_last_super_user);
