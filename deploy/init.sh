@@ -325,7 +325,7 @@ create_cluster()
     id=clusterId=$(openssl rand -hex 8)
     mkdir settings
     printf '%s\n' '# mqinit copies these settings into each new replica.' "brokerClusterName=$cluster" "$id" \
-        "namesrvAddr=${nameservers%;}" flushDiskType=SYNC_FLUSH retainUnreadMessages=true >settings/cluster.conf
+        "namesrvAddr=${nameservers%;}" flushDiskType=SYNC_FLUSH >settings/cluster.conf
     for host in "${hosts[@]}"; do
         write_nameserver "$host"
     done

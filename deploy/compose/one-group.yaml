@@ -3,7 +3,7 @@ x-broker: &broker
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-n0:40911;n1-n1:40911;n2-n2:40911"
-    -D retainUnreadMessages=true -D grpcServerPort=8081
+    -D grpcServerPort=8081
     -D proxyProtocolTrustedAddresses=${SUBNET:-10.213.91}.10
     -D groupAddress=balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:30905 ${SETTINGS:-}
 

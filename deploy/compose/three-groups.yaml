@@ -4,21 +4,21 @@ x-group0: &group0
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode00 -D "dLegerPeers=n0-g0-n0:40911;n1-g0-n1:40911;n2-g0-n2:40911" -D preferredLeaderId=n0
-    -D retainUnreadMessages=true -D grpcServerPort=8081
+    -D grpcServerPort=8081
     -D proxyProtocolTrustedAddresses=${SUBNET:-10.213.91}.10
     -D groupAddress=g0-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:30905
 x-group1: &group1
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode01 -D "dLegerPeers=n0-g1-n0:40911;n1-g1-n1:40911;n2-g1-n2:40911" -D preferredLeaderId=n1
-    -D retainUnreadMessages=true -D grpcServerPort=8081
+    -D grpcServerPort=8081
     -D proxyProtocolTrustedAddresses=${SUBNET:-10.213.91}.11
     -D groupAddress=g1-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:31005
 x-group2: &group2
   extends: {file: parts.yaml, service: program}
   depends_on: [namesrv]
   entrypoint: mqbroker -D exitWhenRemoved=false -D brokerName=RaftNode02 -D "dLegerPeers=n0-g2-n0:40911;n1-g2-n1:40911;n2-g2-n2:40911" -D preferredLeaderId=n2
-    -D retainUnreadMessages=true -D grpcServerPort=8081
+    -D grpcServerPort=8081
     -D proxyProtocolTrustedAddresses=${SUBNET:-10.213.91}.12
     -D groupAddress=g2-balancer:10911 -D groupAddressMode=external -D groupAdvertisedListeners=outside-${ADDRESS:-127.0.0.1}:31105
 

@@ -42,7 +42,7 @@ BAD_VALUES = [
     ({"broker": {"settings": {"trustEmptyStore": True}}}, "second group"),
     ({"groupOverrides": {"broker-a": {"settings": {"TRUST_EMPTY_STORE": True}}}}, "second group"),
     ({"broker": {"settings": {"dLegerPeers": "n0-a:1"}}}, "the chart sets it"),
-    ({"broker": {"settings": {"retainunreadmessages": False}}}, "also given as"),
+    ({"broker": {"settings": {"retainUnreadMessages": True, "retainunreadmessages": False}}}, "also given as"),
     ({"nameserver": {"settings": {"listenPort": 1}}}, "Services"),
     ({"backup": {"enabled": True}}, "backup.existingClaim"),
     ({"external": {"type": "NodePort"}}, "needs external.host"),
@@ -126,7 +126,8 @@ def every_option(release):
     release.apply(
         clusterName="null", groups=["no", "010", longest], security=SECURE, nameserver=stored,
         image={"pullSecrets": ["123"], "digest": "sha256:" + "0" * 64},
-        broker=stored | {"joinOnly": True, "settings": {"logMaxBytes": 2**40, "deleteWhen": "04"}},
+        broker=stored | {"joinOnly": True,
+                         "settings": {"logMaxBytes": 2**40, "deleteWhen": "04", "retainUnreadMessages": True}},
         groupOverrides={"010": {"maintenance": True, "joinOnly": False, "settings": {"retainUnreadMessages": False}}},
         console=stored | {"hosts": ["mq.test"], "settings": {"notifyCommand": text}},
         backup=pod | {"enabled": True, "existingClaim": "true", "schedule": "*/5 * * * *"},

@@ -46,8 +46,7 @@ security:
 
 broker:
   # Settings from docs/reference/configuration.md. Those that the chart manages, such as ports and peers, are refused.
-  settings:
-    retainUnreadMessages: true
+  settings: {}
   # Each replica's volume. An empty className selects the default class.
   storage: {size: 100Gi, className: ""}
   # A broker sizes its buffers and threads by its limits. Its page cache counts as memory, too.
