@@ -10,7 +10,7 @@
 #define DEFAULT_QUEUE_FILE_BYTES  6000000u
 #define DEFAULT_CHECK_INTERVAL_MS 30000
 #define DEFAULT_CHECK_MAX         15
-#define ASKING_MS                 (3ll * 86400000) /* Without transactionCheckMax, LedgerMQ asks so long. */
+#define ASKING_MS                 (3LL * 86400000) /* Without transactionCheckMax, LedgerMQ asks so long. */
 #define LOG_FILE_BYTES_MIN        1024
 
 /* With another value, RocketMQ would not index the log, or would not read the tables. */
