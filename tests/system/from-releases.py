@@ -19,6 +19,7 @@ import stored
 import stored_since_0_5  # noqa: F401 - it adds its features to those of stored
 import stored_since_0_6
 import stored_since_0_7
+import stored_since_0_8
 from brokers import TOP, run, until
 from installation import NAMESRV, TODAY, Installation, released
 from manual import expect_lines, steps_of
@@ -132,7 +133,7 @@ UPGRADES = [
 ]
 ROLLBACKS = [(f"{release[:8]}_going_back", functools.partial(going_back, release)) for release in LATER]
 for commit, level in releases.levels().items():
-    for since in (module for module in (stored_since_0_6, stored_since_0_7) if level >= module.LEVEL):
+    for since in (module for module in (stored_since_0_6, stored_since_0_7, stored_since_0_8) if level >= module.LEVEL):
         UPGRADES += [(f"{commit[:8]}_{f.__name__}", functools.partial(own_cluster, f, commit)) for f in since.FEATURES]
         back = functools.partial(own_cluster, since.GOES_BACK, commit, back=True)
         ROLLBACKS.append((f"{commit[:8]}_{since.GOES_BACK.__name__}_going_back", back))

@@ -83,8 +83,8 @@ def run_isolated(options, name, history):
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     (folder / "history.txt").write_text(str(history))
-    if "upgrade" in history.shape.features and "LAST_BIN" not in env:
-        env["LAST_BIN"] = str(releases.programs(releases.commits()[-1], "mqbroker"))
+    if "upgrade" in history.shape.features and (history.shape.release or "LAST_BIN" not in env):
+        env["LAST_BIN"] = str(releases.programs(history.shape.release or releases.commits()[-1], "mqbroker"))
     if "java" in history.shape.features:
         foreign_load.build(java_client.RELEASE)
     keep_going = ["--keep-going"] if options.keep_going else []

@@ -16,9 +16,11 @@ class Shape:
     voters: tuple = (1,)  # For each broker group.
     archive: str = "none"  # Or "directory", or "bucket".
     features: tuple = ()
+    release: str = ""  # With the feature "upgrade", the commit that the cluster begins on, if not the last release.
 
     def __str__(self):
-        return f"cluster voters={','.join(map(str, self.voters))} archive={self.archive} features={','.join(self.features)}"
+        line = f"cluster voters={','.join(map(str, self.voters))} archive={self.archive} features={','.join(self.features)}"
+        return f"{line} release={self.release}" if self.release else line
 
 
 @dataclass(frozen=True)
@@ -55,4 +57,4 @@ class History:
             raise ValueError(f'a history begins with "cluster", not with "{head.name}"')
         voters = tuple(map(int, str(head.arguments["voters"]).split(",")))
         features = tuple(filter(None, head.arguments["features"].split(",")))
-        return cls(Shape(voters, head.arguments["archive"], features), tuple(steps))
+        return cls(Shape(voters, head.arguments["archive"], features, str(head.arguments.get("release", ""))), tuple(steps))
