@@ -33,11 +33,12 @@ struct sighting {
 };
 
 struct claim_tracker {
+    uint32_t
+        round; /* It is first, for claim_tracker.h, and counts from 2, so that 0 is never the round before. */
     const struct front *f;
     struct reader_tracker *reader_tracker;
     struct age_clock *clock;
     const struct agreement *agreement;
-    uint32_t round; /* It counts from 2, so that 0 is never the round before. */
     struct timer look;
     uint64_t round_began_ms; /* loop time */
     struct sighting *sightings;
@@ -50,6 +51,8 @@ struct claim_tracker {
     struct walk swept_offsets, swept_marks, swept_sightings;
     bool is_reviewing; /* This sweep sets CLAIM_MARK_BEHIND, and has left none out so far. */
 };
+
+_Static_assert(offsetof(struct claim_tracker, round) == 0, "claim_tracker_on_offsets reads it");
 
 static uint64_t expiry_ms(const struct claim_tracker *c)
 {
@@ -123,9 +126,8 @@ static void note_group(struct claim_tracker *c, struct str group, bool reads)
         s->reads_until = c->round;
 }
 
-/* It stays apart, so that the other pulls of a round do not pay for it. */
-__attribute__((noinline)) static void note_use(struct claim_tracker *c, struct str group,
-                                               const struct topic *t, struct topic_use *use)
+void claim_tracker_note_use(struct claim_tracker *c, struct str group, const struct topic *t,
+                            struct topic_use *use)
 {
     if (use->awaits_mark || state_claim_mark(c->f->state, t->uid, group))
         change_claim(c, t, group, READER_RETURNED, 0);
@@ -133,18 +135,10 @@ __attribute__((noinline)) static void note_use(struct claim_tracker *c, struct s
     note_group(c, group, true);
 }
 
-bool claim_tracker_on_offsets(struct claim_tracker *c, struct str group, const struct topic *topic)
-{
-    struct topic_use *use = state_topic_use(c->f->state, group, topic);
-    if (use && use->round != c->round)
-        note_use(c, group, topic, use);
-    return use != NULL;
-}
-
 /* A group without offsets returns to its topic by a row in readers.h. */
 void claim_tracker_on_topic(struct claim_tracker *c, struct str group, const struct topic *topic)
 {
-    if (!topic || !claim_tracker_on_offsets(c, group, topic))
+    if (!topic || !claim_tracker_on_offsets(c, c->f->state, group, topic))
         note_group(c, group, true);
 }
 
@@ -156,7 +150,7 @@ void claim_tracker_on_group(struct claim_tracker *c, struct str group)
 void claim_tracker_on_report(struct claim_tracker *c, struct str group, uint32_t topic_uid)
 {
     const struct topic *t = topic_uid != 0 ? state_topic_by_uid(c->f->state, topic_uid) : NULL;
-    if (!t || !claim_tracker_on_offsets(c, group, t))
+    if (!t || !claim_tracker_on_offsets(c, c->f->state, group, t))
         note_group(c, group, false);
 }
 
@@ -224,7 +218,7 @@ static void sweep_pair(struct claim_tracker *c, const struct progress *p)
     const struct claim_mark *mark = state_claim_mark(f->state, t->uid, p->group);
     const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, p->group);
     if (members && clients_subscription(members, str_of(t->name))) {
-        claim_tracker_on_offsets(c, p->group, t);
+        claim_tracker_on_offsets(c, c->f->state, p->group, t);
         return;
     }
     if (use->round + 1 >= c->round) {
@@ -276,6 +270,7 @@ static void sweep_sighting(struct claim_tracker *c, struct sighting *s)
 {
     if (s->round + 1 >= c->round || state_awaits_claim_review(c->f->state))
         return;
+    ENSURE(c->sightings);
     walks_leave(&c->sighting_walks, s);
     HASH_DELETE(hh, c->sightings, s);
     free(s);

@@ -12,14 +12,27 @@
 #ifndef BROKER_RETENTION_CLAIM_TRACKER_H
 #define BROKER_RETENTION_CLAIM_TRACKER_H
 
+#include "broker/state/readers/claim_marks.h"
 #include "broker/storage/retention/reader_tracker.h"
 
 struct claim_tracker *claim_tracker_new(const struct front *f, struct reader_tracker *reader_tracker,
                                         struct age_clock *clock, const struct agreement *agreement);
 void claim_tracker_free(struct claim_tracker *c);
 
-/* Notes a use of the topic if the group has offsets on it, and returns true if it has. It is quick enough for pulls. */
-bool claim_tracker_on_offsets(struct claim_tracker *c, struct str group, const struct topic *topic);
+/* Notes the first use of a round. Only the next function calls it. */
+void claim_tracker_note_use(struct claim_tracker *c, struct str group, const struct topic *t,
+                            struct topic_use *use);
+
+/* Notes a use of the topic if the group has offsets on it, and returns true if it has. Every pull comes here. */
+static inline bool claim_tracker_on_offsets(struct claim_tracker *c, const struct state *state,
+                                            struct str group, const struct topic *topic)
+{
+    struct topic_use *use = state_topic_use(state, group, topic);
+    if (use && use->round != *(const uint32_t *)c)
+        claim_tracker_note_use(c, group, topic, use);
+    return use != NULL;
+}
+
 /* A member is running, and reads this topic. That is NULL for a plain light queue, or if it is not on this broker. */
 void claim_tracker_on_topic(struct claim_tracker *c, struct str group, const struct topic *topic);
 /* A member is running, and it is not known what it reads. */

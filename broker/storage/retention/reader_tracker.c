@@ -252,7 +252,7 @@ void reader_tracker_on_commit(struct reader_tracker *reader_tracker, struct str 
                               const struct topic *topic)
 {
     if (topic)
-        claim_tracker_on_offsets(reader_tracker->claim_tracker, group, topic);
+        claim_tracker_on_offsets(reader_tracker->claim_tracker, reader_tracker->f->state, group, topic);
 }
 
 void reader_tracker_on_light(struct reader_tracker *reader_tracker, struct str group, uint32_t topic_uid,
@@ -531,7 +531,7 @@ bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const stru
     const struct pending *pull = req->kept;
     struct reader_id id = {topic_uid, light_queue, group, STR("")};
     if (!is_recording(f) || pull->reader_proposed ||
-        (light_queue.len == 0 && claim_tracker_on_offsets(reader_tracker->claim_tracker, group,
+        (light_queue.len == 0 && claim_tracker_on_offsets(reader_tracker->claim_tracker, f->state, group,
                                                           state_topic_by_uid(f->state, topic_uid))) ||
         state_reader(f->state, &id) || !may_record(f, &id) || !has_room(f, &id))
         return false;

@@ -263,6 +263,27 @@ START_TEST(the_upgrade_marks_absent_groups_that_are_behind_once)
 }
 END_TEST
 
+START_TEST(a_return_while_the_mark_is_under_way_removes_it_at_once)
+{
+    trim_log();
+    pass_ms(4 * ROUND_MS);
+    rig_upgrade_to(LEVEL_NEWEST);
+    const struct topic_use *use = state_topic_use(rig.f.state, STR("g"), topic_named("T"));
+    for (uint64_t ms = 0; !use->awaits_mark; ms += 100) {
+        ck_assert_uint_lt(ms, EXPIRY_MS + SLACK_MS);
+        rig_settle();
+        move_clock(100);
+        run_loop();
+    }
+    ck_assert_uint_gt(rig.pending_count, 0);
+    expect_reason("g", "T", "subscribed");
+    reader_tracker_on_commit(rig.m.reader_tracker, STR("g"), topic_named("T"));
+    rig_settle();
+    ck_assert(!state_awaits_claim_review(rig.f.state));
+    expect_reason("g", "T", "subscribed");
+}
+END_TEST
+
 START_TEST(a_group_from_before_the_upgrade_is_no_trial)
 {
     use_topic(BY_PULL, "early", "T");
@@ -549,6 +570,7 @@ int main(void)
     tcase_add_loop_test(tc, another_broker_group_learns_the_claims, 0, 2);
     tc = clocked_case(suite, begin_before_upgrade);
     tcase_add_test(tc, the_upgrade_marks_absent_groups_that_are_behind_once);
+    tcase_add_test(tc, a_return_while_the_mark_is_under_way_removes_it_at_once);
     tcase_add_test(tc, a_group_from_before_the_upgrade_is_no_trial);
     return rig_main(suite);
 }
