@@ -294,6 +294,9 @@ struct state {
     const struct catalogue_hooks *catalogue_hooks; /* So is this. */
     struct cluster_identity identity;
     struct archive_state archive;
+    struct timeline
+        carried_places; /* A sorted table of carried objects. due_ms: its serial; position: its `from`. */
+    uint64_t rewinds;   /* see state_rewinds */
     const struct archive_source *archive_source; /* It may be NULL. */
     struct migration_state migration;
     /* A sorted table for agenda_settle, until the commit. due_ms: a table position; position: when it is due. */
@@ -350,6 +353,12 @@ void agenda_settle(struct state *s, uint64_t position);
 
 /* A message for each row of the command, and nothing else; false: refused. */
 bool rows_have_messages(struct state *s, const struct entry *e, size_t rows);
+
+/* ---- range.c ---- */
+/* Returns true if the entry may delete the log before this position. False: refused. */
+bool range_may_forget(struct state *s, const struct entry *e, dl_pos_t before);
+/* Deletes it. The position must lie behind the log's start. */
+void range_forget(struct state *s, dl_pos_t before);
 
 /* ---- halves.c ---- */
 /* Returns true if `count` more undecided transactions fit, be they of this producer group or of new ones. */

@@ -397,6 +397,8 @@ bool state_is_archived(const struct state *s, struct str topic, uint32_t queue_i
  * (broker/storage/retention/min_offsets.h). ERR_NOT_FOUND: no such topic or queue. */
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
                        uint64_t *max) MUSTCHECK;
+/* Returns the mean size of the topic's newest messages, as far as their rows are in memory, or 0. */
+uint64_t state_mean_bytes(const struct state *s, const struct topic *t);
 /* Returns the sum of the end offsets of the read queues from this one on. */
 uint64_t state_offset_sum(const struct state *s, const struct topic *t, uint32_t from_queue);
 

@@ -15,6 +15,8 @@
 
 /* All compacted topics share this series. The id of any other is its topics' reserve_minutes. */
 #define SERIES_COMPACTED (UINT64_C(1) << 32)
+/* The objects of this series lie in the log itself. Their origin is 0, and their serial is their position. */
+#define SERIES_CARRIED (UINT64_C(1) << 33)
 
 enum object_table { TABLE_RUNS, TABLE_POSITIONS, TABLE_KEYS, OBJECT_TABLES };
 
@@ -32,6 +34,11 @@ struct archive_object {
     uint32_t writer; /* It is 0 before LEVEL_IDENTITY. */
 };
 _Static_assert(sizeof(struct archive_object) == 104, "it is stored, and has no padding");
+
+static inline bool object_is_carried(const struct archive_object *o)
+{
+    return o->series == SERIES_CARRIED;
+}
 
 /* Changes are published in ascending order, so an object at or before the last one can never be published later. */
 struct archive_fence {

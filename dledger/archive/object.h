@@ -81,6 +81,16 @@ struct extent object_root(const struct archive_object *o, enum object_table tabl
 int page_decode(enum page_kind kind, struct str contents, const char *name, struct page *page,
                 struct err *err) MUSTCHECK;
 
+/* An object that the log carries is never encrypted, and its blocks are checksummed with this name. */
+#define OBJECT_CARRIED_NAME "a carried object"
+
+/* Checks and decodes one block of a carried object, which lies at `data`. ERR_DAMAGED. */
+int object_decode_carried_page(uint8_t *data, enum page_kind kind, struct extent where, struct page *page,
+                               struct err *err) MUSTCHECK;
+/* Appends the runs and the messages of a carried object, which lies at `data`. Their `at` counts from `base`. */
+int object_decode_carried(const struct archive_object *o, uint8_t *data, const uint8_t *base,
+                          struct rows *runs, struct rows *messages, struct err *err) MUSTCHECK;
+
 /* Fetches only the object's runs. Release them in any case. */
 int object_fetch_runs(struct vault *v, const struct archive_object *o, struct rows *runs,
                       struct err *err) MUSTCHECK;

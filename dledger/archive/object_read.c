@@ -46,11 +46,24 @@ int page_decode(enum page_kind kind, struct str contents, const char *name, stru
     return is_good && used == rd_left(&in) ? 0 : malformed(name, err);
 }
 
+int object_decode_carried_page(uint8_t *data, enum page_kind kind, struct extent where, struct page *page,
+                               struct err *err)
+{
+    struct str contents;
+    uint64_t key_id;
+    *page = (struct page){0};
+    int rc = block_check(data, OBJECT_CARRIED_NAME, where, &key_id, err);
+    if (rc == 0 && key_id != 0)
+        rc = malformed(OBJECT_CARRIED_NAME, err);
+    rc = rc != 0 ? rc : block_open(data, OBJECT_CARRIED_NAME, where, &(struct block_key){0}, &contents, err);
+    return rc != 0 ? rc : page_decode(kind, contents, OBJECT_CARRIED_NAME, page, err);
+}
+
 /* ---- whole objects ---- */
 
 /* The bytes of an object from `from` to `to`. Each block is decrypted in place, and so can be read only once. */
 struct object_image {
-    struct vault *vault;
+    struct vault *vault; /* It is NULL for a carried object. */
     const struct archive_object *object;
     uint8_t *bytes;
     uint32_t from, to;
@@ -59,13 +72,16 @@ struct object_image {
 static int read_page(const struct object_image *image, enum page_kind kind, struct extent where,
                      struct page *page, struct err *err)
 {
-    struct object_name name = layout_data_name(vault_layout(image->vault), image->object);
+    struct object_name name = image->vault ? layout_data_name(vault_layout(image->vault), image->object)
+                                           : (struct object_name){OBJECT_CARRIED_NAME};
     struct str contents;
     *page = (struct page){0};
     if (where.at < image->from || where.at > image->to || where.len > image->to - where.at)
         return malformed(name.text, err);
-    int rc = vault_open_block(image->vault, image->bytes + (where.at - image->from), name.text, where,
-                              &contents, err);
+    uint8_t *data = image->bytes + (where.at - image->from);
+    if (!image->vault)
+        return object_decode_carried_page(data, kind, where, page, err);
+    int rc = vault_open_block(image->vault, data, name.text, where, &contents, err);
     return rc != 0 ? rc : page_decode(kind, contents, name.text, page, err);
 }
 
@@ -103,6 +119,19 @@ static int read_messages(const struct object_image *image, const struct rows *ru
                 (uint64_t)(page.messages - base);
         rows_release(&page.rows);
     }
+    return rc;
+}
+
+int object_decode_carried(const struct archive_object *o, uint8_t *data, const uint8_t *base,
+                          struct rows *runs, struct rows *messages, struct err *err)
+{
+    struct object_image image = {NULL, o, data, 0, o->size};
+    struct rows own;
+    int rc = read_table(&image, TABLE_RUNS, &own, err);
+    rc = rc != 0 ? rc : read_messages(&image, &own, base, messages, err);
+    for (uint32_t i = 0; rc == 0 && i < own.count; i++)
+        rows_add(runs, rows_at(&own, i));
+    rows_release(&own);
     return rc;
 }
 

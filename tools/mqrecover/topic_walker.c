@@ -163,6 +163,19 @@ static bool is_ahead(const struct walker *w, uint64_t queue, uint64_t offset)
            offset >= w->next[archive_queue_id(queue)];
 }
 
+static int visit_messages(struct walker *w, const uint8_t *base, const struct rows *messages, struct err *err)
+{
+    int rc = 0;
+    for (uint32_t i = 0; rc == 0 && i < messages->count; i++) {
+        const struct message_row *m = rows_at(messages, i);
+        if (is_ahead(w, m->queue, m->offset))
+            rc = walker_visit(w, base + m->at,
+                              (struct located){m->position, m->size, archive_queue_id(m->queue), m->offset},
+                              err);
+    }
+    return rc;
+}
+
 static int read_block(struct walker *w, const char *name, struct extent block, struct err *err)
 {
     struct buf *bytes;
@@ -170,16 +183,55 @@ static int read_block(struct walker *w, const char *name, struct extent block, s
     struct page page = {0};
     int rc = vault_read_block(w->source->log->vault, name, block, &bytes, &contents, err);
     rc = rc != 0 ? rc : page_decode(PAGE_MESSAGES, contents, name, &page, err);
-    for (uint32_t i = 0; rc == 0 && i < page.rows.count; i++) {
-        const struct message_row *m = rows_at(&page.rows, i);
-        if (is_ahead(w, m->queue, m->offset))
-            rc = walker_visit(w, page.messages + m->at,
-                              (struct located){m->position, m->size, archive_queue_id(m->queue), m->offset},
-                              err);
-    }
+    rc = rc != 0 ? rc : visit_messages(w, page.messages, &page.rows, err);
     rows_release(&page.rows);
     buf_unref(bytes);
     return rc;
+}
+
+struct carried_copy {
+    const struct archive_object *object;
+    struct buf *bytes;
+};
+
+static int copy_carried(void *arg, const struct chunk_entry *entry, struct err *err)
+{
+    struct carried_copy *copy = arg;
+    const struct archive_object *o = copy->object;
+    (void)err;
+    if (o->serial >= entry->head.pos && o->serial + o->size == entry->head.pos + entry->head.len)
+        copy->bytes = buf_copy(entry->record + (o->serial - entry->head.pos), o->size);
+    return 0;
+}
+
+/* The log has carried this object since before the archive began, so it is in a chunk. */
+static int read_carried(struct walker *w, const struct archive_object *o, struct err *err)
+{
+    const struct rows *chunks = &w->source->log->chunks;
+    struct carried_copy copy = {o, NULL};
+    struct rows runs = ROWS_OF(struct run_row), messages = ROWS_OF(struct message_row);
+    uint32_t index = 0;
+    while (index < chunks->count && ((const struct chunk_name *)rows_at(chunks, index))->end <= o->serial)
+        index++;
+    const struct chunk_name *chunk = index < chunks->count ? rows_at(chunks, index) : NULL;
+    int rc =
+        chunk ? shipped_log_read(w->source->log, chunk->first, chunk->last, copy_carried, &copy, err) : 0;
+    if (rc == 0 && !copy.bytes)
+        rc = err_set(err, ERR_DAMAGED, "the archive's log lacks the messages carried at position %" PRIu64,
+                     o->serial);
+    else if (rc == 0 &&
+             (rc = object_decode_carried(o, copy.bytes->data, copy.bytes->data, &runs, &messages, err)) == 0)
+        rc = visit_messages(w, copy.bytes->data, &messages, err);
+    for (uint32_t i = 0; rc == 0 && i < runs.count; i++) {
+        const struct run_row *run = rows_at(&runs, i);
+        if (is_ahead(w, run->queue, run->end))
+            w->next[archive_queue_id(run->queue)] = run->end;
+    }
+    rows_release(&runs);
+    rows_release(&messages);
+    buf_unref(copy.bytes);
+    w->lost_to = rc != 0 ? o->to : w->lost_to;
+    return walker_pass_damage(w, rc, err);
 }
 
 static int read_object(struct walker *w, const struct archive_object *o, struct err *err)
@@ -216,8 +268,10 @@ static int read_objects(struct walker *w, struct err *err)
     if (state_archived_topic(walker_topic(w)))
         state_archive_view(w->state, walker_topic(w), &view);
     int rc = 0;
-    for (uint32_t i = 0; rc == 0 && i < view.count && archive_view_at(&view, i)->from < w->log_from; i++)
-        rc = read_object(w, archive_view_at(&view, i), err);
+    for (uint32_t i = 0; rc == 0 && i < view.count && archive_view_at(&view, i)->from < w->log_from; i++) {
+        const struct archive_object *o = archive_view_at(&view, i);
+        rc = object_is_carried(o) ? read_carried(w, o, err) : read_object(w, o, err);
+    }
     for (uint32_t id = 0; w->lost_to > 0 && id < walker_topic(w)->queue_count; id++) {
         dl_pos_t from = MAX(w->lost_to, state_log_begin(w->state));
         w->next[id] = MAX(w->next[id], state_offset_at(w->state, walker_topic(w), id, from).low);

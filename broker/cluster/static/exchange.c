@@ -40,11 +40,16 @@ struct question {
 
 /* ---- shared with sync.c and update.c ---- */
 
+bool exchange_has_own_retention(const struct front *f)
+{
+    return settings_archives(f->settings) || state_level(f->state) >= LEVEL_OWED;
+}
+
 int64_t exchange_kept_minutes(const struct front *f, const struct topic *t)
 {
-    if (!t || !settings_archives(f->settings))
+    if (!t || !exchange_has_own_retention(f))
         return RESERVE_DEFAULT;
-    return reserve_kept_minutes(t->reserve_minutes, t->is_compacted);
+    return reserve_kept_minutes(t->reserve_minutes, t->is_compacted && settings_archives(f->settings));
 }
 
 int exchange_find_obstacle(struct statics *statics, struct str topic, struct err *err)

@@ -57,6 +57,8 @@ int exchange_parse(const struct front *f, struct static_mapping *m, struct str t
 void exchange_set_history(const struct front *f, struct static_mapping *m);
 /* Returns for how long the topic's own policy keeps its messages on this group, or RESERVE_DEFAULT if none does. */
 int64_t exchange_kept_minutes(const struct front *f, const struct topic *t);
+/* Returns true if a topic of this group can have a retention of its own. */
+bool exchange_has_own_retention(const struct front *f);
 /* Returns why this group can take no queue of the topic, or 0. */
 int exchange_find_obstacle(struct statics *statics, struct str topic, struct err *err) MUSTCHECK;
 /* Proposes `put` with this mapping. Requests wait until it is applied, so that none is refused because of its seals. */

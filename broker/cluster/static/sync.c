@@ -34,7 +34,7 @@ static void respond_with(struct statics *statics, const struct reply_to *to, str
     if (exchange_find_obstacle(statics, topic, &obstacle) != 0)
         remoting_put_str(&out, FIELD_OBSTACLE, str_of(obstacle.text));
     /* with the first handover */
-    bool adopts_policy = settings_archives(statics->f->settings) && !has_pieces(t);
+    bool adopts_policy = exchange_has_own_retention(statics->f) && !has_pieces(t);
     remoting_put_i64(&out, FIELD_KEEPS,
                      adopts_policy ? RESERVE_FOREVER : exchange_kept_minutes(statics->f, t));
     remoting_put_bool(&out, FIELD_CREATING, update_is_creating(statics, topic));

@@ -1,6 +1,7 @@
 /* attributes.c - see attributes.h. */
 #include "broker/pipeline/config/attributes.h"
 
+#include "broker/state/base/levels.h"
 #include "common/base/cut.h"
 #include "common/base/log.h"
 #include "common/json/json_put.h"
@@ -125,19 +126,20 @@ static struct str in_force(const struct model_row *row, const struct values *v)
 }
 
 static int check_change(const struct model_row *row, const struct values *before, const struct values *after,
-                        bool has_archive, struct err *err)
+                        uint32_t level, bool has_archive, struct err *err)
 {
     struct str value = in_force(row, after);
     if (str_eq(value, before ? in_force(row, before) : str_of(row->usual)))
         return 0;
-    bool lacks_archive = (row->flags & MODEL_NEEDS_ARCHIVE) && !has_archive;
+    bool lacks_archive = !has_archive && ((row->flags & MODEL_NEEDS_ARCHIVE) ||
+                                          (row->id == ROW_RESERVE_TIME && level < LEVEL_OWED));
     if (lacks_archive && str_is(value, row->usual)) /* The old value had no effect. */
         return 0;
     if (before && (row->flags & MODEL_FIXED))
         return err_set(err, ERR_INVALID, "%s can be chosen only when a topic is created", row->name);
     if (lacks_archive && row->type == MODEL_RETENTION_TIME)
-        return err_set(err, ERR_INVALID, "%s needs an archive (archiveUrl): without one, all topics have %s",
-                       row->name, model_name(ROW_FILE_RESERVED_TIME));
+        return err_set(err, ERR_INVALID, "%s needs an archive (archiveUrl) below feature level %u", row->name,
+                       LEVEL_OWED);
     if (lacks_archive)
         return err_set(err, ERR_INVALID, "%s=%.*s needs an archive: set archiveUrl", row->name,
                        (int)value.len, value.p);
@@ -154,19 +156,19 @@ int attributes_check(const char *before, const char *after, uint32_t level, bool
             rc = err_set(err, ERR_INVALID, "%s: not every broker of the group runs a version that knows it",
                          row->name);
         else
-            rc = check_change(row, before ? &had : NULL, &gets, has_archive, err);
+            rc = check_change(row, before ? &had : NULL, &gets, level, has_archive, err);
     }
     json_free(old);
     json_free(new);
     return rc;
 }
 
-void attributes_inherit(const char *agreed, bool has_archive, char out[ATTRIBUTES_JSON_SIZE])
+void attributes_inherit(const char *agreed, uint32_t level, bool has_archive, char out[ATTRIBUTES_JSON_SIZE])
 {
     struct values v;
     struct json_doc *doc = read_values(agreed, &v);
     for (const struct model_row *row = model_rows(MODEL_TOPIC); row; row = model_next(row))
-        if (check_change(row, NULL, &v, has_archive, NULL) != 0)
+        if (check_change(row, NULL, &v, level, has_archive, NULL) != 0)
             v.of[row->id] = STR("");
     if (write_json(&v, doc, out, NULL) != 0)
         *out = '\0';

@@ -21,6 +21,6 @@ int attributes_change(const char *before, struct str text, const struct json *ma
 int attributes_check(const char *before, const char *after, uint32_t level, bool has_archive,
                      struct err *err) MUSTCHECK;
 /* Writes those of the cluster's attributes that a new topic on this group can have. */
-void attributes_inherit(const char *agreed, bool has_archive, char out[ATTRIBUTES_JSON_SIZE]);
+void attributes_inherit(const char *agreed, uint32_t level, bool has_archive, char out[ATTRIBUTES_JSON_SIZE]);
 
 #endif

@@ -58,7 +58,7 @@ struct memory_plan container_memory_plan(const struct conf *conf)
                     {"parkMaxBytes", 10, 16},
                     {"readsMaxBytes", 10, 16},
                     {"connectionsMaxBytes", 30, 32},
-                    {archives ? "archiveCacheBytes" : NULL, 5, 4},
+                    {"archiveCacheBytes", 5, 4},
                     {"archiveObjectBytes", 2, 2}},
     };
 }

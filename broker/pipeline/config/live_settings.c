@@ -151,7 +151,9 @@ struct live_settings *live_settings_new(struct conf *conf, const struct state *s
     struct live_settings *l = mem_new(1, sizeof *l);
     l->conf = conf;
     l->state = state;
-    l->log_level = ((const struct settings *)conf->settings)->log_level;
+    struct settings *s = conf->settings;
+    s->retain_unread_is_given = conf_given(conf, "retainUnreadMessages").len > 0;
+    l->log_level = s->log_level;
     live_settings_update(l);
     return l;
 }

@@ -81,7 +81,7 @@ struct settings {
     int64_t reserved_hours, log_max_bytes, disk_clean_percent, disk_force_percent, clean_interval_ms;
     char *delete_when;
     bool clean_forcibly;
-    bool retain_unread;
+    bool retain_unread, retain_unread_is_given;
     struct archive_settings archive;
     int64_t reader_expiry_ms, reader_confirm_ms;
     int64_t renew_max_ms;

@@ -124,13 +124,13 @@ static struct wish *wish_new(const struct front *f, struct str name, struct pend
     return w;
 }
 
-/* A group without an archive cannot give a topic its own retention. doctor reports that difference. */
+/* A group without an archive cannot compact a topic. doctor reports that difference. */
 void front_inherit_attributes(const struct front *f, struct str topic, char *out)
 {
     struct buf *agreed = state_inherited_attributes(f->state, topic);
     /* The group keeps its archive while a replica whose file lacks archiveUrl leads. */
     bool has_archive = settings_archives(f->settings) || state_archive(f->state)->head.origin != 0;
-    attributes_inherit((const char *)agreed->data, has_archive, out);
+    attributes_inherit((const char *)agreed->data, state_level(f->state), has_archive, out);
     buf_unref(agreed);
 }
 

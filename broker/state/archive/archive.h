@@ -3,7 +3,9 @@
  *
  * The log up to `end` has been rewritten into objects. Topics with the same retention share a series of objects; a
  * topic whose retention changes goes on in another one. The state has a row for each object and topic, and the first
- * offset of each queue. All else about a message is in its object. Loop thread.
+ * offset of each queue. All else about a message is in its object.
+ *
+ * Without an archive, the same tables describe the objects that the log itself carries (carried.c). Loop thread.
  */
 #ifndef BROKER_STATE_ARCHIVE_H
 #define BROKER_STATE_ARCHIVE_H
@@ -24,9 +26,8 @@ struct archive_series {
     UT_hash_handle hh;
 };
 
-/* It is all zero without an archive. */
 struct archive_state {
-    struct archive_head {
+    struct archive_head {       /* It is all zero without an archive. */
         uint64_t origin, epoch; /* A leader of another epoch begins a new origin. */
         struct archive_fence fence;
         dl_pos_t end;
@@ -40,7 +41,7 @@ struct archive_state {
     } writer_state;
     struct archive_series *series; /* a hash table */
     uint32_t object_count;
-    uint64_t bytes;
+    uint64_t bytes, carried_bytes; /* of the objects in the store, and of those in the log */
     uint64_t removals;       /* It changes whenever objects leave the table. It differs between replicas. */
     dl_pos_t local_from_max; /* of all topics */
 };
@@ -55,6 +56,8 @@ struct archived_topic {
     } *spans;
     uint64_t *mins; /* the first offset of each queue; 0 for queues beyond min_count */
     uint32_t span_count, min_count;
+    uint64_t carried_count; /* of its messages in carried objects */
+    bool is_light_parent;   /* Held rows of plain light queues may point at its messages. */
 };
 
 const struct archive_state *state_archive(const struct state *s);
@@ -64,6 +67,16 @@ const struct archived_topic *state_archived_topic(const struct topic *t);
 bool archive_takes_topic(const struct topic *t);
 /* Returns the position before which the archive allows the log to be deleted. */
 dl_pos_t state_archive_limit(const struct state *s);
+
+/* ---- carried.c ---- */
+
+/* Returns true if the log carries the topic's oldest messages, or is to when it deletes them. */
+bool state_is_carried(const struct topic *t);
+/* Returns the carried object that lies first in the log, or NULL. The log cannot be deleted beyond its serial. */
+const struct archive_object *state_first_carried(const struct state *s);
+/* Returns a number that changes when an operator resets offsets, or changes a setting or a topic's retention. A planned
+ * deletion then may take too much. It differs between replicas. */
+uint64_t state_rewinds(const struct state *s);
 
 /* ---- objects.c ---- */
 

@@ -35,14 +35,29 @@ static void set_shipped(struct archive_head *head, dl_index_t index, dl_term_t t
     head->shipped.end = end;
 }
 
+/* Messages that the log has carried since before the archive stay, unless the archive has their only successors. */
+static void forget_archived_part(struct state *s, struct topic_rec *t)
+{
+    struct archived_topic *archived = t->archived;
+    if (!state_is_carried(&t->t) || (archived->span_count > 1 && archived->spans[1].from < s->kept_from)) {
+        archived_topic_forget(s, t);
+        return;
+    }
+    archived->span_count = 1;
+    archived_topic_put(s, t);
+}
+
 static void give_up(struct state *s)
 {
-    for (struct topic_rec *t = s->topics_by_uid; t; t = t->by_uid.next)
-        archived_topic_forget(s, t);
-    while (s->archive.series)
-        series_replace(s, s->archive.series->id, 0, UINT64_MAX, NULL);
-    memset(&s->archive.head, 0, sizeof s->archive.head);
     s->archive.local_from_max = 0;
+    for (struct topic_rec *t = s->topics_by_uid; t; t = t->by_uid.next)
+        forget_archived_part(s, t);
+    for (struct archive_series *series = s->archive.series, *next; series; series = next) {
+        next = series->hh.next;
+        if (series->id != SERIES_CARRIED)
+            series_replace(s, series->id, 0, UINT64_MAX, NULL);
+    }
+    memset(&s->archive.head, 0, sizeof s->archive.head);
 }
 
 /* A store without writers has no record of them, so that an older program can open it. */
@@ -143,7 +158,7 @@ static bool has_own_objects(struct state *s, const struct entry *e,
     for (uint32_t i = 0; i < object_count(change); i++) {
         struct archive_object o = object_at(change, i);
         if (o.origin != change->origin || o.term != e->term || o.serial != change->serial ||
-            o.from != change->from || o.to != change->to)
+            o.from != change->from || o.to != change->to || object_is_carried(&o))
             refuse(s, RC_INVALID_PARAMETER, "an object does not belong to its change of the archive");
     }
     return s->result.code == 0;
@@ -228,11 +243,9 @@ static void apply_append(struct state *s, const struct entry *e, const ProtobufC
 static bool may_rewrite(struct state *s, const Ledgermq__Command__ArchiveRewrite *m)
 {
     const Ledgermq__Command__ArchiveChange *change = m->change;
-    const struct archive_series *series = series_find(s, m->series);
-    uint32_t first = series ? archive_series_find(series, change->from) : 0;
-    uint32_t end = series ? archive_series_find(series, change->to) : 0;
-    if (first >= end || series->objects[first]->from != change->from ||
-        series->objects[end - 1]->to != change->to || object_count(change) > (m->replaces ? 1 : 0) ||
+    if (m->series == SERIES_CARRIED ||
+        !series_has_range(series_find(s, m->series), change->from, change->to) ||
+        object_count(change) > (m->replaces ? 1 : 0) ||
         (object_count(change) == 1 && object_at(change, 0).series != m->series))
         refuse(s, RC_ILLEGAL_OPERATION, "the archive does not have the objects that were rewritten");
     return s->result.code == 0;

@@ -60,7 +60,19 @@ uint32_t archive_series_find(const struct archive_series *series, dl_pos_t posit
     return find_in(series->objects, series->count, position);
 }
 
+bool series_has_range(const struct archive_series *series, dl_pos_t from, dl_pos_t to)
+{
+    uint32_t first = series ? archive_series_find(series, from) : 0;
+    uint32_t end = series ? archive_series_find(series, to) : 0;
+    return first < end && series->objects[first]->from == from && series->objects[end - 1]->to == to;
+}
+
 /* ---- changes ---- */
+
+static uint64_t *bytes_of(struct state *s, const struct archive_object *o)
+{
+    return object_is_carried(o) ? &s->archive.carried_bytes : &s->archive.bytes;
+}
 
 void series_put(struct state *s, const struct archive_series *series)
 {
@@ -89,17 +101,22 @@ static void insert(struct state *s, struct archive_series *series, uint32_t inde
             (series->count++ - index) * sizeof *series->objects);
     series->objects[index] = memcpy(mem_new(1, sizeof *o), o, sizeof *o);
     s->archive.object_count++;
-    s->archive.bytes += o->size;
+    *bytes_of(s, o) += o->size;
+    if (object_is_carried(o))
+        (void)timeline_add(&s->carried_places, &(struct due){.due_ms = o->serial, .position = o->from});
 }
 
 static void remove_before(struct state *s, struct archive_series *series, uint32_t index, dl_pos_t to)
 {
     uint32_t end = index;
     for (; end < series->count && series->objects[end]->to <= to; end++) {
-        struct key key = object_key(series->objects[end]);
+        const struct archive_object *o = series->objects[end];
+        struct key key = object_key(o);
         delta_delete(&s->delta, &key);
         s->archive.object_count--;
-        s->archive.bytes -= series->objects[end]->size;
+        *bytes_of(s, o) -= o->size;
+        if (object_is_carried(o))
+            (void)timeline_take(&s->carried_places, o->serial, o->from, &(struct due){0});
         s->archive.removals++;
         free(series->objects[end]);
     }
@@ -168,6 +185,7 @@ static uint64_t digest(const struct state *s)
 
 static void release(struct state *s)
 {
+    timeline_release(&s->carried_places);
     while (s->archive.series)
         series_free(s, s->archive.series); /* NOLINT(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
 }

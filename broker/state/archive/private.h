@@ -7,9 +7,16 @@
 #define ARCHIVE_OBJECTS_LETTER 'O'
 #define ARCHIVED_TOPICS_LETTER 'C'
 
+/* ---- carried.c ---- */
+
+/* Removes the checkpoint's record of what only carried topics have. */
+void carried_topic_forget(struct state *s, const struct topic_rec *t);
+
 /* ---- objects.c ---- */
 
 struct archive_series *series_find(const struct state *s, uint64_t id);
+/* Returns true if an object of the series begins at `from`, and one ends at `to`. `series` may be NULL. */
+bool series_has_range(const struct archive_series *series, dl_pos_t from, dl_pos_t to);
 /* Replaces the objects of the series that lie between two positions. `object` may be NULL. */
 void series_replace(struct state *s, uint64_t id, dl_pos_t from, dl_pos_t to,
                     const struct archive_object *object);

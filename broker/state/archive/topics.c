@@ -112,6 +112,7 @@ void archived_topic_forget(struct state *s, struct topic_rec *t)
     delta_delete(&s->delta, &key);
     key = mins_key(t);
     delta_delete(&s->delta, &key);
+    carried_topic_forget(s, t);
     release_topic(t);
 }
 

@@ -83,6 +83,8 @@ enum cmd_kind {
     CMD_CLUSTER_ID_PUT = 76,
     CMD_HISTORY_CONFIRM = 77,
     CMD_NAMESERVERS_ADD = 78,
+    CMD_TOPICS_TRIM = 79,
+    CMD_LOG_CARRY = 80,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

@@ -122,6 +122,27 @@ int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_i
     return 0;
 }
 
+uint64_t state_mean_bytes(const struct state *s, const struct topic *t)
+{
+    const struct topic_rec *rec = (const struct topic_rec *)t;
+    uint64_t bytes = 0, count = 0;
+    for (uint32_t id = 0; id < t->queue_count && count < ROWS_PER_BLOCK; id++) {
+        const struct queue *q = &rec->queues[id];
+        uint32_t blocks = directory_count(q->blocks), n = tail_rows(q);
+        const uint8_t *rows = (const uint8_t *)q->tail;
+        if (n == 0 && blocks > 0) {
+            rows = block_cache_get(s->cache, directory_at(q->blocks, blocks - 1)->slot);
+            n = rows ? ROWS_PER_BLOCK : 0;
+        }
+        for (uint32_t i = 0; i < n; i++) {
+            uint32_t size = block_row(rows, i).size;
+            bytes += size;
+            count += size > 0;
+        }
+    }
+    return count > 0 ? bytes / count : 0;
+}
+
 int block_rows(struct state *s, const struct queue *q, uint32_t block, const uint8_t **rows, uint32_t *count)
 {
     if (block == directory_count(q->blocks)) {

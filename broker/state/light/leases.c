@@ -140,6 +140,7 @@ void light_apply_offset(struct state *s, const struct entry *e, const ProtobufCM
         if (!q || put->queue_id == 0 || put->queue_id == q->id)
             cursor_seek(s, e, q, g, put->seek);
     } else if (put->seek && put->seek->origin == LIGHT_AT_TIME) {
+        s->rewinds++;
         g->reset_index = e->index;
         g->reset_ms = put->seek->value;
         g->reset_position = e->body_pos;

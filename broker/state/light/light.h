@@ -2,7 +2,8 @@
  * light.h - what the front may read of light queues, their offsets and leases, and lite subscriptions.
  *
  * A light queue is a list of positions in the log; its messages are stored in ordinary topics. It exists from its
- * first message until it expires or the log has forgotten its last one. A lite topic is a light queue with a parent.
+ * first message until it expires or the log has forgotten its last one. Rows that a group is owed are held beyond that,
+ * and are read through their topic's objects (archive/archive.h). A lite topic is a light queue with a parent.
  *
  * Loop thread. Pointers are lent until the next state_apply.
  */
@@ -53,6 +54,7 @@ struct light_queue {
         };
     };
     uint32_t count, topic_uid;
+    uint32_t held; /* 1 more than the index of the first row that outlives the log, or 0 */
     uint8_t name_len;
     char name[]; /* A NUL follows. */
 };
@@ -68,7 +70,15 @@ static inline uint64_t light_end(const struct light_queue *q)
     return q ? q->first + q->count : 0;
 }
 
-/* Returns the offset of the first message that the log keeps; 0 for NULL. */
+#define LIGHT_NOT_HELD UINT64_MAX
+
+/* Returns the offset from which the rows outlive the log, or LIGHT_NOT_HELD. */
+static inline uint64_t light_held_from(const struct light_queue *q)
+{
+    return q->held > 0 ? q->first + q->held - 1 : LIGHT_NOT_HELD;
+}
+
+/* Returns the offset of the first message that is kept; 0 for NULL. */
 uint64_t light_min(const struct state *s, const struct light_queue *q);
 /* Returns the row at an offset from q->first to before light_end. Its tag_hash is 0, and its time never falls. */
 struct index_row light_row_at(const struct light_queue *q, uint64_t offset);

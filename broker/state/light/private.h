@@ -10,7 +10,7 @@
 #define CHUNK_ROWS          32u     /* Limits what a new message makes the checkpoint write again. */
 
 /* The records of one queue, in key order. */
-enum light_record { RECORD_CHUNK, RECORD_QUEUE, RECORD_CURSOR };
+enum light_record { RECORD_CHUNK, RECORD_QUEUE, RECORD_CURSOR, RECORD_HOLD };
 
 /* The progress of one group on one queue. */
 struct light_cursor {
@@ -45,6 +45,8 @@ uint64_t rows_offset_at(const struct light_queue *q, uint64_t position);
 int rows_load_chunk(struct state *s, uint64_t queue_id, uint64_t first, struct rd *value) MUSTCHECK;
 /* Loads a queue's own record into a new queue, which is in no table yet. Returns NULL if it is damaged. */
 struct light_queue *rows_load_queue(struct state *s, uint64_t queue_id, struct rd *value);
+/* Loads the offset from which the queue is held. ERR_DAMAGED. */
+int rows_load_hold(struct light_queue *q, struct rd *value) MUSTCHECK;
 /* Returns a queue without rows, which is in no table yet. */
 struct light_queue *rows_new_queue(struct light_name name, uint64_t id);
 uint64_t rows_digest(const struct light_queue *q);

@@ -60,14 +60,20 @@ uint64_t rows_offset_at(const struct light_queue *q, uint64_t position)
     return search(q, position, 0);
 }
 
+/* Returns the position from which the queue's rows count. */
+static dl_pos_t kept_from(const struct state *s, const struct light_queue *q)
+{
+    return q->held > 0 ? MIN(s->kept_from, light_row_at(q, light_held_from(q)).position) : s->kept_from;
+}
+
 uint64_t light_offset_at_time(const struct state *s, const struct light_queue *q, uint64_t store_ms)
 {
-    return q ? search(q, s->kept_from, store_ms) : 0;
+    return q ? search(q, kept_from(s, q), store_ms) : 0;
 }
 
 uint64_t light_offset_at(const struct state *s, const struct light_queue *q, dl_pos_t position)
 {
-    return q ? search(q, MAX(position, s->kept_from), 0) : 0;
+    return q ? search(q, MAX(position, kept_from(s, q)), 0) : 0;
 }
 
 uint64_t light_min(const struct state *s, const struct light_queue *q)
@@ -149,8 +155,25 @@ void rows_append(struct state *s, struct light_queue *q, struct index_row row)
     save(s, q);
 }
 
+void light_hold(struct state *s, struct light_queue *q, uint64_t offset)
+{
+    offset = MAX(offset, light_min(s, q));
+    struct key key = light_key(q->id, RECORD_HOLD, 0);
+    uint8_t fields[8];
+    put_le64(fields, offset);
+    if (offset < light_end(q))
+        delta_put(&s->delta, &key, fields, sizeof fields);
+    else if (q->held > 0)
+        delta_delete(&s->delta, &key);
+    q->held = offset < light_end(q) ? (uint32_t)(offset - q->first) + 1 : 0;
+}
+
 void rows_trim(struct state *s, struct light_queue *q, uint32_t count)
 {
+    if (count >= q->held) /* The queue has expired or is deleted. */
+        light_hold(s, q, LIGHT_NOT_HELD);
+    else
+        q->held -= count;
     for (uint32_t i = 0; i + CHUNK_ROWS <= count; i += CHUNK_ROWS) {
         struct key key = light_key(q->id, RECORD_CHUNK, q->first + i);
         delta_delete(&s->delta, &key);
@@ -221,9 +244,19 @@ struct light_queue *rows_load_queue(struct state *s, uint64_t queue_id, struct r
     return q;
 }
 
+int rows_load_hold(struct light_queue *q, struct rd *value)
+{
+    uint64_t offset = rd_le64(value);
+    if (value->bad || rd_left(value) > 0 || offset < q->first || offset >= light_end(q))
+        return ERR_DAMAGED;
+    q->held = (uint32_t)(offset - q->first) + 1;
+    return 0;
+}
+
 uint64_t rows_digest(const struct light_queue *q)
 {
     uint64_t h = digest_bytes(digest_u64(DIGEST_SEED, q->id), q->name, q->name_len);
     h = digest_u64(digest_u64(h, q->topic_uid), q->first);
+    h = q->held > 0 ? digest_u64(h, q->held) : h;
     return digest_bytes(h, rows_of(q), q->count * sizeof(struct light_row));
 }

@@ -25,4 +25,7 @@ struct light_store {
 /* Appends a message of topic `t`, stored at `position`, to the light queues that it names. */
 void light_dispatch(struct state *s, const struct topic *t, const struct message *m, uint64_t position);
 
+/* Lets the kept rows from this offset on outlive the log; none, if that is the queue's end or beyond. */
+void light_hold(struct state *s, struct light_queue *q, uint64_t offset);
+
 #endif

@@ -15,7 +15,7 @@ static uint32_t removable_rows(const struct state *s, const struct light_queue *
 {
     uint32_t forgotten = (uint32_t)(light_min(s, q) - q->first);
     struct index_row last = light_row_at(q, light_end(q) - 1);
-    if (last.position < s->kept_from || last.store_ms < idle_before_ms ||
+    if ((last.position < s->kept_from && q->held == 0) || last.store_ms < idle_before_ms ||
         (q->topic_uid != 0 && !topics_find_uid(s, q->topic_uid)))
         return q->count;
     return forgotten - forgotten % CHUNK_ROWS;
@@ -61,13 +61,15 @@ static int load(struct state *s, struct rd *key, struct rd *value)
     uint64_t id = rd_be64(key);
     uint8_t record = rd_u8(key);
     uint64_t number = rd_be64(key);
-    if (key->bad || rd_left(key) > 0 || record > RECORD_CURSOR)
+    if (key->bad || rd_left(key) > 0 || record > RECORD_HOLD)
         return ERR_DAMAGED;
     if (record == RECORD_CHUNK)
         return rows_load_chunk(s, id, number, value);
     struct light_queue *q = s->light.loading.queue;
     if (record == RECORD_CURSOR)
         return q && q->id == id ? cursor_load(s, q, number, value) : ERR_DAMAGED;
+    if (record == RECORD_HOLD)
+        return q && q->id == id ? rows_load_hold(q, value) : ERR_DAMAGED;
     q = s->light.loading.queue = rows_load_queue(s, id, value);
     if (!q)
         return ERR_DAMAGED;

@@ -419,6 +419,7 @@ static void apply_reset(struct state *s, const struct entry *e, const ProtobufCM
     if (!reset_check(s, reset))
         return;
     readers_on_reset(s, reset);
+    s->rewinds++;
     for (size_t i = 0; i < reset->n_queues; i++) {
         const Ledgermq__Command__OffsetReset *q = reset->queues[i];
         struct reset_mark mark = {.entry = e->index, .offset = (uint64_t)q->offset};

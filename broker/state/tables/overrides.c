@@ -37,6 +37,7 @@ void overrides_put(struct state *s, struct str name, struct str value)
         delta_delete(&s->delta, &key);
     }
     s->changes.overrides = true;
+    s->rewinds++;
     catalogue_note_member(s);
 }
 

@@ -14,19 +14,19 @@ dl_pos_t state_archive_limit(const struct state *s)
     return head->origin != 0 ? MIN(head->end, head->shipped.end) : UINT64_MAX;
 }
 
-static void apply_forget(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+bool range_may_forget(struct state *s, const struct entry *e, dl_pos_t before)
 {
-    dl_pos_t before = ((const Ledgermq__Command__LogForget *)msg)->before;
-    if (before > e->body_pos || before > state_needed_from(s)) {
+    const struct archive_object *carried = state_first_carried(s);
+    if (before > e->body_pos || before > state_needed_from(s) || (carried && before > carried->serial))
         refuse(s, RC_ILLEGAL_OPERATION, "messages are needed there");
-        return;
-    }
-    if (before <= s->kept_from)
-        return; /* proposed twice */
-    if (before > state_archive_limit(s)) {
+    else if (before > s->kept_from && before > state_archive_limit(s))
         refuse(s, RC_ILLEGAL_OPERATION, "the archive lacks messages that are there");
-        return;
-    }
+    return s->result.code == 0;
+}
+
+void range_forget(struct state *s, dl_pos_t before)
+{
+    ENSURE(before > s->kept_from);
     s->kept_from = before;
     age_forget(s, before);
     state_trim(s, before);
@@ -34,6 +34,13 @@ static void apply_forget(struct state *s, const struct entry *e, const ProtobufC
     put_le64(fields, before);
     struct key key = key_named(range_table.letter, STR(""));
     delta_put(&s->delta, &key, fields, sizeof fields);
+}
+
+static void apply_forget(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+{
+    dl_pos_t before = ((const Ledgermq__Command__LogForget *)msg)->before;
+    if (range_may_forget(s, e, before) && before > s->kept_from) /* It may have been proposed twice. */
+        range_forget(s, before);
 }
 
 static int load(struct state *s, struct rd *key, struct rd *value)

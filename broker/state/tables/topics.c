@@ -277,7 +277,9 @@ struct topic_rec *topics_put_any(struct state *s, const struct entry *e,
     t->order = c->order;
     str_copy(*c->filter_type ? str_of(c->filter_type) : STR("SINGLE_TAG"), t->filter_type,
              sizeof t->filter_type);
+    int64_t reserve_minutes = t->reserve_minutes;
     attributes_set(t, str_of(c->attributes));
+    s->rewinds += t->reserve_minutes != reserve_minutes;
     topic_widen(s, rec, queues);
     topics_changed(s, e, rec);
     return rec;

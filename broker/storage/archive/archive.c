@@ -383,6 +383,7 @@ void archive_stop(struct archive *archive)
     worker_free(a->shippers);
     worker_free(a->fetchers);
     a->builders = a->shippers = a->fetchers = NULL;
+    a->is_stopped = true;
     a->generation = 0;
     log_tail_clear(&a->tail);
     timer_stop(&a->look);

@@ -2,6 +2,7 @@
 #include "broker/storage/archive/cache.h"
 
 #include "common/base/mem.h"
+#include "dledger/store/store.h"
 
 #define FETCHES_MAX     256u
 #define DAMAGE_KEPT_MS  5000u
@@ -230,10 +231,10 @@ static void on_fetched(struct task *task)
     struct entry *e = (struct entry *)task;
     struct cache *c = e->cache;
     e->is_troubled = task->rc != 0;
-    if (task->rc != 0) {
+    if (task->rc != 0 && !object_is_carried(&e->request.object))
         archive_note_unreadable(c->a, "reading", &e->request.object, &task->err);
+    if (task->rc != 0)
         mark_read(e);
-    }
     TAILQ_REMOVE(&c->running, e, link);
     e->is_fetching = false;
     e->failed_until_ms =
@@ -252,9 +253,44 @@ static void on_fetched(struct task *task)
     c->on_fetched(c->arg);
 }
 
+/* A block is checked on the loop, which takes less time than copying it did. */
+static void on_log_read(void *arg, int err)
+{
+    struct entry *e = arg;
+    const struct page_request *request = &e->request;
+    struct task *task = &e->task;
+    task->rc = err != 0 ? err_set(&task->err, err, "the log cannot be read: %s", err_text(err))
+                        : object_decode_carried_page(e->block->data, request->kind, request->where, &e->page,
+                                                     &task->err);
+    if (task->rc == ERR_DAMAGED && !e->cache->a->f->stopped)
+        dl_store_suspect(e->cache->a->f->store, request->object.serial + request->where.at);
+    if (task->rc != 0 || request->kind != PAGE_MESSAGES) {
+        buf_unref(e->block);
+        e->block = NULL;
+    }
+    on_fetched(task);
+}
+
+/* Returns false if the read cannot begin. */
+static bool read_from_log(struct cache *c, struct entry *e, const struct page_request *request)
+{
+    struct extent where = request->where;
+    if (where.len > request->object.size || where.at > request->object.size - where.len)
+        return false;
+    e->block = buf_new(where.len);
+    struct dl_range range = {request->object.serial + where.at, (uint32_t)where.len, e->block->data};
+    return dl_store_read_async(c->a->f->store, &range, 1, on_log_read, e) == 0;
+}
+
+/* Returns NULL if the log takes no read now. */
 static struct entry *start_fetch(struct cache *c, const struct page_request *request)
 {
     struct entry *e = mem_new(1, sizeof *e);
+    bool is_carried = object_is_carried(&request->object);
+    if (is_carried && !read_from_log(c, e, request)) {
+        free_entry(e);
+        return NULL;
+    }
     struct entry *failed = find(c, &request->object, request->where);
     ENSURE(needs_fetch(failed));
     e->is_troubled = failed != NULL;
@@ -270,7 +306,8 @@ static struct entry *start_fetch(struct cache *c, const struct page_request *req
     TAILQ_INSERT_TAIL(&c->running, e, link);
     if (c->stats.fetching++ == 0)
         timer_start(&c->watch, SLOW_MS);
-    task_start(&e->task, c->a->fetchers, fetch, on_fetched);
+    if (!is_carried)
+        task_start(&e->task, c->a->fetchers, fetch, on_fetched);
     return e;
 }
 
@@ -284,6 +321,8 @@ int page_cache_fetch(struct cache *c, const struct page_request *request, struct
     if (!e && c->stats.fetching >= FETCHES_MAX)
         return ERR_BUSY;
     e = e ? e : start_fetch(c, request);
+    if (!e)
+        return ERR_BUSY;
     ENSURE(e->is_fetching);
     STAILQ_INSERT_TAIL(&e->waiters, waiter, link);
     return 0;
@@ -293,7 +332,7 @@ void page_cache_try_fetch(struct cache *c, const struct page_request *request)
 {
     if (!archive_is_stopped(c->a) && c->stats.fetching < FETCHES_MAX / 2 &&
         needs_fetch(find(c, &request->object, request->where)) && !blocking_fetch(c, &request->object))
-        start_fetch(c, request);
+        (void)start_fetch(c, request);
 }
 
 bool page_cache_prefetch(struct cache *c, const struct page_request *request)
@@ -306,7 +345,10 @@ bool page_cache_prefetch(struct cache *c, const struct page_request *request)
     if (archive_is_stopped(c->a) || c->stats.fetching >= SHARED_FETCHES_MAX ||
         c->unread_bytes + request->where.len > (uint64_t)c->a->settings->cache_bytes / 2)
         return false;
-    start_fetch(c, request)->is_unread = true;
+    e = start_fetch(c, request);
+    if (!e)
+        return false;
+    e->is_unread = true;
     c->unread_bytes += request->where.len;
     return true;
 }

@@ -84,6 +84,8 @@ static void note_size(struct largest_topics *largest, struct topic_size topic)
 static const struct archive_object *find_expired(const struct census *c, const struct topic *t)
 {
     struct archive_view view;
+    if (state_is_carried(t)) /* Its older messages go first, with the log. */
+        return NULL;
     state_archive_view(c->expiry.state, t, &view);
     for (uint32_t i = 0; i < view.count; i++) {
         const struct archive_object *o = archive_view_at(&view, i);

@@ -3,6 +3,7 @@
 
 #include "broker/storage/archive/compaction.h"
 #include "broker/storage/archive/plans.h"
+#include "broker/storage/archive/sparing.h"
 #include "broker/storage/retention/retention.h"
 #include "broker/storage/retention/unread.h"
 #include "common/base/mem.h"
@@ -19,6 +20,8 @@ struct cleaner {
     struct archive_context *a;
     struct publisher *publisher;
     struct census census;
+    struct sparing *sparing;
+    uint64_t rewinds; /* see state_rewinds; when the census began */
     struct piecework work;
     struct rows damaged;           /* of struct damaged_object, the oldest first */
     struct damaged_object suspect; /* The last attempt could not read it, although the store answered. */
@@ -94,7 +97,7 @@ static void on_surveyed(void *arg, const struct unread_result *found)
     publisher_on_ready(&c->rewrite.change.task);
 }
 
-/* A rewrite can wait long for the store, and an operator may lengthen a retention meanwhile. */
+/* A rewrite can wait long for the store, and an operator may lengthen a retention or reset offsets meanwhile. */
 static bool is_outdated(const struct change *change)
 {
     const struct cleaner *c = (const struct cleaner *)change;
@@ -104,7 +107,8 @@ static bool is_outdated(const struct change *change)
         const struct topic *t = rewrite_expires(&c->rewrite, topic)
                                     ? state_topic_by_uid(expiry.state, (uint32_t)topic->uid)
                                     : NULL;
-        if (t && !expiry_may_delete(&expiry, t, rows_at(&c->rewrite.inputs, 0)))
+        if (t && (!expiry_may_delete(&expiry, t, rows_at(&c->rewrite.inputs, 0)) ||
+                  state_rewinds(expiry.state) != c->rewinds))
             return true;
     }
     return false;
@@ -126,7 +130,11 @@ static void on_rewritten(struct task *task)
     if (task->rc == 0 && !archive_is_stopped(c->a))
         make_cuts(c);
     if (c->cuts)
-        unread_start(c->survey, &(struct unread_query){.expired = UNREAD_NOWHERE, .cuts = c->cuts});
+        unread_start(c->survey, &(struct unread_query){.expired = UNREAD_NOWHERE,
+                                                       .cuts = c->cuts,
+                                                       .least_claim = retention_keeps_owed(c->a->retention)
+                                                                          ? CLAIM_TRIAL
+                                                                          : CLAIM_NONE});
     else
         publisher_on_ready(task);
 }
@@ -201,6 +209,15 @@ static void choose(struct cleaner *c)
         rest(c, (uint64_t)a->f->settings->clean_interval_ms);
 }
 
+static void on_spared(void *arg)
+{
+    struct cleaner *c = arg;
+    if (c->generation != c->a->generation)
+        rest(c, 0);
+    else
+        choose(c);
+}
+
 static bool next_piece(void *arg)
 {
     struct cleaner *c = arg;
@@ -208,6 +225,8 @@ static bool next_piece(void *arg)
         rest(c, 0);
     else if (census_step(&c->census))
         return true;
+    else if (retention_keeps_owed(c->a->retention))
+        sparing_start(c->sparing, &c->census);
     else
         choose(c);
     return false;
@@ -224,6 +243,7 @@ void cleaner_look(struct cleaner *c)
         return;
     c->is_busy = true;
     c->origin = c->a->origin;
+    c->rewinds = state_rewinds(c->a->f->state);
     forget_damaged(c);
     census_begin(&c->census, retention_expiry(c->a->retention), &c->damaged);
     pieces_start(c->a->f->pieces, &c->work);
@@ -236,6 +256,7 @@ struct cleaner *cleaner_new(struct publisher *publisher)
     c->publisher = publisher;
     c->work = (struct piecework){.next = next_piece, .arg = c};
     c->survey = unread_new(c->a->f, on_surveyed, c);
+    c->sparing = sparing_new(c->a->f, on_spared, c);
     c->damaged = ROWS_OF(struct damaged_object);
     return c;
 }
@@ -250,6 +271,7 @@ void cleaner_stop(struct cleaner *c)
 
 void cleaner_free(struct cleaner *c)
 {
+    sparing_free(c->sparing);
     compaction_end(&c->compaction);
     census_release(&c->census);
     rows_release(&c->damaged);

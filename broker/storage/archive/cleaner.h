@@ -1,7 +1,7 @@
 /*
  * cleaner.h - the leader's upkeep of the archive's objects, one rewrite at a time.
  *
- *   census (census.h) --> plan (plans.h, compaction.h) --> rewrite (rewrite.h) --> publish
+ *   census (census.h) --> spare what is owed (sparing.h) --> plan (plans.h, compaction.h) --> rewrite --> publish
  *
  * It looks every cleanResourceInterval, and at once after a rewrite. Loop thread.
  */

@@ -25,7 +25,9 @@ struct archive_context {
     struct retention *retention;
     const struct archive_settings *settings;
     const char *group;
-    struct vault *vault;
+    struct vault
+        *vault; /* It is NULL without an archive. Only `f`, `settings` and `is_stopped` are used then. */
+    bool is_stopped;
     /* Each kind of work has its own threads, so that none waits for another. They are NULL after the stop. */
     struct worker *builders, *shippers, *fetchers;
     struct timer look; /* Its callback lets every part look for work. */
@@ -50,7 +52,7 @@ struct archive_context {
 
 static inline bool archive_is_stopped(const struct archive_context *a)
 {
-    return !a->builders;
+    return a->is_stopped;
 }
 
 /* Has the parts look for work in the next turn. */

@@ -86,12 +86,12 @@ bool plan_deletion(const struct census *c, const struct archive_context *a, stru
 {
     const struct archive_series *all = state_archive(a->f->state)->series;
     for (const struct archive_series *series = all; series; series = series->hh.next)
-        if (plan_drop(c, series, r))
+        if (series->id != SERIES_CARRIED && plan_drop(c, series, r))
             return true;
     if (plan_expiry(c, a->f->state, r))
         return true;
     for (const struct archive_series *series = all; series; series = series->hh.next)
-        if (plan_purge(c, a, series, r))
+        if (series->id != SERIES_CARRIED && plan_purge(c, a, series, r))
             return true;
     return false;
 }
@@ -108,13 +108,14 @@ static bool is_worth_merging(const struct archive_series *series, uint32_t first
     return end - first >= MERGE_INPUTS_MIN && 2 * largest <= bytes;
 }
 
-/* Compaction merges its own objects. */
+/* Compaction merges its own objects, and so does the log. */
 bool plan_merge(const struct census *c, const struct archive_context *a, struct rewrite *r)
 {
     for (const struct archive_series *series = state_archive(a->f->state)->series; series;
          series = series->hh.next) {
         uint32_t first = series->count - MIN(series->count, MERGE_SEARCH_OBJECTS);
-        for (; series->id != SERIES_COMPACTED && first < series->count; first++) {
+        for (; series->id != SERIES_COMPACTED && series->id != SERIES_CARRIED && first < series->count;
+             first++) {
             if (!is_worth_merging(series, first, neighbours_end(c, a, series, first, c->end)))
                 continue;
             plan_take_neighbours(c, a, series, first, c->end, &r->inputs);

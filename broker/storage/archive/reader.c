@@ -233,7 +233,8 @@ static int attempt_search(struct operation *op, struct lookup *l)
         if (rc == ERR_AGAIN) {
             page_cache_try_fetch(l->cache, &l->missing); /* It may have recovered since its last failure. */
             rc = err_set(&l->err, ERR_TIMEOUT, "the store does not deliver %s in time",
-                         layout_data_name(vault_layout(op->reader->a->vault), o).text);
+                         object_is_carried(o) ? OBJECT_CARRIED_NAME
+                                              : layout_data_name(vault_layout(op->reader->a->vault), o).text);
         }
         if (rc != ERR_DAMAGED && ++search->failures > SEARCH_FAILURES_MAX)
             return rc;

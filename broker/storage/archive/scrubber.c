@@ -260,7 +260,7 @@ static void start_round(struct archive_scrubber *s, bool reads)
     r->inventory.catalog.count = 0;
     for (const struct archive_series *series = state_archive(s->a->f->state)->series; series;
          series = series->hh.next)
-        for (uint32_t i = 0; i < series->count; i++)
+        for (uint32_t i = 0; series->id != SERIES_CARRIED && i < series->count; i++)
             rows_add(&r->inventory.catalog, series->objects[i]);
     start(s, run_round, on_round_run);
 }

@@ -184,7 +184,7 @@ static void make(struct snapshots *s)
                             .fence = archive->head.fence,
                             .catalog = ROWS_OF(struct archive_object)};
     for (const struct archive_series *series = archive->series; series; series = series->hh.next)
-        for (uint32_t i = 0; i < series->count; i++)
+        for (uint32_t i = 0; series->id != SERIES_CARRIED && i < series->count; i++)
             rows_add(&s->base.catalog, series->objects[i]);
 }
 

@@ -49,13 +49,21 @@ static int64_t archive_hours(const struct front *f)
     return is_default ? MAX(hours, f->settings->reserved_hours) : hours;
 }
 
-static int64_t own_value(const struct front *f, enum keep_setting setting)
+/* Below LEVEL_OWED a few unread messages would hold the whole log, so the default does not count there. */
+static bool retains_unread(const struct front *f)
+{
+    return f->settings->retain_unread &&
+           (state_level(f->state) >= LEVEL_OWED || f->settings->retain_unread_is_given ||
+            is_set_for_group(f, KEEP_UNREAD));
+}
+
+int64_t agreement_own_value(const struct front *f, enum keep_setting setting)
 {
     const struct settings *s = f->settings;
     const int64_t values[KEEP_SETTINGS] = {
         [KEEP_LOG_HOURS] = s->reserved_hours,
         [KEEP_LOG_BYTES] = s->log_max_bytes > 0 ? s->log_max_bytes : INT64_MAX,
-        [KEEP_UNREAD] = s->retain_unread,
+        [KEEP_UNREAD] = retains_unread(f),
         [KEEP_ON_FULL_DISK] = !s->clean_forcibly,
         [KEEP_DISK_PERCENT] = s->disk_force_percent,
         [KEEP_ARCHIVE_HOURS] = archive_hours(f),
@@ -71,7 +79,7 @@ void agreement_answer(struct request *req)
     struct remoting_out out;
     reply_begin(&req->reply, &out, RC_SUCCESS, STR(""));
     for (enum keep_setting i = 0; i < KEEP_SETTINGS; i++)
-        remoting_put_i64(&out, names[i].field, own_value(f, i));
+        remoting_put_i64(&out, names[i].field, agreement_own_value(f, i));
     for (uint32_t i = 0; i < f->members->count; i++)
         if (f->members->id[i] == f->self)
             remoting_put_bool(&out, "standby", f->members->standby[i]);
@@ -85,7 +93,7 @@ void agreement_answer(struct request *req)
 static void warn_of_differences(const struct agreement *a)
 {
     for (enum keep_setting i = 0; i < KEEP_SETTINGS; i++)
-        if (agreement_value(a, i) != (uint64_t)own_value(a->f, i))
+        if (agreement_value(a, i) != (uint64_t)agreement_own_value(a->f, i))
             LOG_WARN_EVERY(WARN_EVERY_MS,
                            "another replica is set to keep more messages, and its value applies",
                            "setting=%s", names[i].setting);
@@ -147,7 +155,7 @@ bool agreement_is_reached(const struct agreement *a)
 uint64_t agreement_value(const struct agreement *a, enum keep_setting setting)
 {
     bool counts_others = is_current(a) && a->f->members->count > 1 && !is_set_for_group(a->f, setting);
-    int64_t own = own_value(a->f, setting);
+    int64_t own = agreement_own_value(a->f, setting);
     return (uint64_t)(counts_others ? MAX(own, a->heard.most[setting]) : own);
 }
 

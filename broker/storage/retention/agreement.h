@@ -40,6 +40,8 @@ void agreement_refresh(struct agreement *a);
 /* Returns true if the leader knows enough of the others to delete. */
 bool agreement_is_reached(const struct agreement *a);
 uint64_t agreement_value(const struct agreement *a, enum keep_setting setting);
+/* Returns the value of this replica alone. */
+int64_t agreement_own_value(const struct front *f, enum keep_setting setting);
 /* Returns true if every replica has archiveAbandon. */
 bool agreement_abandons_archive(const struct agreement *a);
 

@@ -4,15 +4,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/state/state.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 
-#define LOOK_MS 1000u
-#define MIB     ((uint64_t)1 << 20)
+#define LOOK_MS        1000u
+#define CARRY_SEGMENTS 2u /* One is written before one is freed, and objects have indexes. */
+#define MIB            ((uint64_t)1 << 20)
 
 struct disk_space_watch {
     struct loop *loop;
     const struct settings *settings;
+    const struct state *state;
     struct dl_store *store;
     struct dl_node *node;
     struct timer timer;
@@ -22,6 +25,21 @@ struct disk_space_watch {
     char why[SETTINGS_DIR_MAX + 256];
 };
 
+/* It is the same on all replicas, or they would hand the leadership back and forth. */
+uint64_t disk_space_for_carrying(const struct disk_space_watch *w)
+{
+    bool carries = state_level(w->state) >= LEVEL_OWED && !settings_archives(w->settings);
+    return carries ? CARRY_SEGMENTS * (uint64_t)w->settings->segment_bytes : 0;
+}
+
+uint64_t disk_space_used_percent(struct dl_store *store)
+{
+    struct dl_space space;
+    dl_store_space(store, &space);
+    uint64_t all = space.used + space.available;
+    return all > 0 ? space.used * 100 / all : 0;
+}
+
 /* Bytes that must be available for more messages. */
 static uint64_t wanted(const struct disk_space_watch *w, const struct dl_space *space)
 {
@@ -29,7 +47,8 @@ static uint64_t wanted(const struct disk_space_watch *w, const struct dl_space *
     uint64_t by_level = (space->used + space->available) / 100 * percent;
     uint64_t enough = (uint64_t)w->settings->disk_warning_free_bytes;
     uint64_t bytes = by_level < enough ? by_level : enough;
-    return bytes > space->needed ? bytes : space->needed;
+    uint64_t needed = space->needed + disk_space_for_carrying(w);
+    return bytes > needed ? bytes : needed;
 }
 
 uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space)
@@ -83,16 +102,16 @@ static void on_time(void *arg)
     timer_start(&w->timer, LOOK_MS);
 }
 
-struct disk_space_watch *disk_space_new(struct loop *loop, const struct settings *settings,
-                                        struct dl_store *store, struct dl_node *node)
+struct disk_space_watch *disk_space_new(const struct front *f)
 {
     struct disk_space_watch *w = mem_new(1, sizeof *w);
-    w->loop = loop;
+    w->loop = f->loop;
     w->roomy_ms = UINT64_MAX;
-    w->settings = settings;
-    w->store = store;
-    w->node = node;
-    timer_init(&w->timer, loop, on_time, w);
+    w->settings = f->settings;
+    w->state = f->state;
+    w->store = f->store;
+    w->node = f->node;
+    timer_init(&w->timer, f->loop, on_time, w);
     timer_start(&w->timer, 0);
     return w;
 }

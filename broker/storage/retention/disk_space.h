@@ -4,21 +4,20 @@
  *
  * Full means: more than diskSpaceWarningLevelRatio percent are used (RocketMQ's rule) and less than
  * diskSpaceWarningFreeBytes are available; or the log has no room for another segment (dledger/store/store.h,
- * dl_space), which decides on small disks. Loop thread.
+ * dl_space) and two more for carrying (carry.h), which decides on small disks. Loop thread.
  */
 #ifndef BROKER_FRONT_DISK_SPACE_H
 #define BROKER_FRONT_DISK_SPACE_H
 
 #include "broker/pipeline/config/settings.h"
-#include "common/runtime/loop.h"
+#include "broker/pipeline/context/context.h"
 #include "dledger/node.h"
 
 struct disk_space_watch;
 
 /* Looks at the store's disk every second, and tells the node: it hands over to a replica with room if there is one.
- * All four must be there until disk_space_stop. */
-struct disk_space_watch *disk_space_new(struct loop *loop, const struct settings *settings,
-                                        struct dl_store *store, struct dl_node *node);
+ * Store and node must be there until disk_space_stop. */
+struct disk_space_watch *disk_space_new(const struct front *f);
 /* It looks no more: the store may be closed. */
 void disk_space_stop(struct disk_space_watch *w);
 void disk_space_free(struct disk_space_watch *w);
@@ -30,5 +29,9 @@ bool disk_space_is_short(struct disk_space_watch *w, const char **why);
 uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space);
 /* Returns the bytes that can be written before sends are refused. */
 uint64_t disk_space_headroom(const struct disk_space_watch *w);
+
+/* Returns how much of the disk's room is kept from sends, so that kept messages can be carried. */
+uint64_t disk_space_for_carrying(const struct disk_space_watch *w);
+uint64_t disk_space_used_percent(struct dl_store *store);
 
 #endif

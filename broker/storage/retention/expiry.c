@@ -71,6 +71,13 @@ dl_pos_t expiry_topic_position(const struct expiry *x, const struct topic *t, ui
     return position;
 }
 
+dl_pos_t expiry_own_position(const struct expiry *x, const struct topic *t)
+{
+    ENSURE(expiry_has_own_time(t));
+    return x->is_in_grace ? 0
+                          : expiry_topic_position(x, t, expiry_retention_ms(x, t->reserve_minutes, false));
+}
+
 bool expiry_may_delete(const struct expiry *x, const struct topic *t, const struct archive_object *o)
 {
     return x->is_agreed && !x->is_in_grace &&

@@ -27,6 +27,14 @@ uint64_t expiry_retention_ms(const struct expiry *x, int64_t reserve_minutes, bo
 /* Returns true if the topic has a policy of its own, which keeps its messages after they are consumed. */
 bool expiry_has_own_policy(const struct topic *t);
 
+/* Returns true if the topic has a reserve.time, which alone says how long its messages live, read or not. */
+static inline bool expiry_has_own_time(const struct topic *t)
+{
+    return t->reserve_minutes != RESERVE_DEFAULT;
+}
+/* Returns the position before which that time lets the topic's messages go now. */
+dl_pos_t expiry_own_position(const struct expiry *x, const struct topic *t);
+
 /* Returns the position before which all messages have at least this age. */
 dl_pos_t expiry_position(const struct expiry *x, uint64_t age_ms);
 /* The same for one topic, which is more exact for its archived messages. */

@@ -8,6 +8,7 @@
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
+#include "broker/state/archive/archive.h"
 #include "broker/state/light/config.h"
 #include "broker/state/light/light.h"
 #include "broker/state/readers/claim_marks.h"
@@ -625,9 +626,17 @@ static void sweep_row(struct reader_tracker *t, const struct known_reader *r)
                        "group=%s seen_ms=%" PRIu64, light_name_as_field(r->id.group).text, r->seen_ms);
 }
 
+/* An archive may still have the messages that the log has not. Carried ones are trimmed when the log passes the mark. */
 static void sweep_release_mark(struct reader_tracker *t, const struct known_reader *mark)
 {
-    struct note *n = mark->released_before <= state_log_begin(t->f->state) ? get_note(t, &mark->id) : NULL;
+    const struct state *s = t->f->state;
+    const struct topic *topic = state_topic_by_uid(s, mark->id.topic_uid);
+    struct archive_view view = {0};
+    if (topic && state_archive(s)->head.origin != 0)
+        state_archive_view(s, topic, &view);
+    bool is_void = mark->released_before <= state_log_begin(s) &&
+                   (view.count == 0 || mark->released_before <= archive_view_at(&view, 0)->from);
+    struct note *n = is_void ? get_note(t, &mark->id) : NULL;
     if (n)
         enqueue(t, n, READER_DROP);
 }

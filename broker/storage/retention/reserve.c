@@ -4,9 +4,10 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/clients/clients.h"
+#include "broker/state/state.h"
 #include "broker/storage/retention/disk_space.h"
 
-#define LOG_SHARE    8u  /* A part is the log's size divided by this, */
+#define LOG_SHARE    8u  /* The reserve is the log's size divided by this, */
 #define SEGMENTS_MIN 2u  /* or this many segments. */
 #define GRANT_SHARE  16u /* A grant gives a connection what is left, divided by this. */
 
@@ -36,13 +37,13 @@ static bool has_host(const struct reserve *r, const union addr *address)
 
 void reserve_note_consumer(struct reserve *r, struct str group, const union addr *address)
 {
-    if (r->full_bytes > 0 && str_is(group, r->holder.reader.group) && !has_host(r, address))
+    if (r->full_bytes > 0 && str_is(group, r->group) && !has_host(r, address))
         r->hosts[r->hosts_added++ % RESERVE_HOSTS_MAX] = *address;
 }
 
 static void note_members(struct reserve *r, const struct front *f)
 {
-    struct str group = str_of(r->holder.reader.group);
+    struct str group = str_of(r->group);
     const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
     if (!g)
         return;
@@ -54,15 +55,15 @@ static void note_members(struct reserve *r, const struct front *f)
     walk_end(&walk);
 }
 
-static void follow_holder(struct reserve *r, const struct front *f, const struct unread_holder *holder,
-                          uint64_t now_ms)
+static void follow_holder(struct reserve *r, const struct front *f, const char *group, uint64_t progress)
 {
-    bool is_another = r->full_bytes == 0 || strcmp(r->holder.reader.group, holder->reader.group) != 0;
+    uint64_t now_ms = loop_now_ms(f->loop);
+    bool is_another = r->full_bytes == 0 || strcmp(r->group, group) != 0;
     if (is_another) {
         r->hosts_added = 0;
         r->is_granted = false;
     }
-    if (is_another || holder->position != r->holder.position) {
+    if (is_another || progress != r->progress) {
         r->moved_ms = now_ms;
         r->grant_ms = now_ms + (uint64_t)f->settings->reader_confirm_ms;
     } else if (now_ms >= r->grant_ms) {
@@ -70,19 +71,20 @@ static void follow_holder(struct reserve *r, const struct front *f, const struct
         r->is_granted = true;
         r->sender_count = 0;
     }
-    r->holder = *holder;
+    ENSURE(str_copy(str_of(group), r->group, sizeof r->group));
+    r->progress = progress;
 }
 
 void reserve_open(struct reserve *r, const struct front *f, struct disk_space_watch *disk_space,
-                  const struct unread_holder *holder, uint64_t now_ms)
+                  const char *group, uint64_t progress)
 {
-    follow_holder(r, f, holder, now_ms);
+    follow_holder(r, f, group, progress);
     uint64_t bytes = log_bytes(f);
     if (r->full_bytes == 0)
         r->full_bytes = bytes;
     uint64_t wanted = MAX(r->full_bytes / LOG_SHARE, SEGMENTS_MIN * (uint64_t)f->settings->segment_bytes);
     uint64_t largest = MAX(bytes + disk_space_headroom(disk_space), r->full_bytes);
-    r->part_bytes = MIN(wanted, (largest - r->full_bytes) / 2);
+    r->bytes = MIN(wanted, (largest - r->full_bytes) / 2);
     note_members(r, f);
 }
 
@@ -110,14 +112,11 @@ static struct reserve_sender *get_sender(struct reserve *r, const union addr *ad
     return &r->senders[r->sender_count++];
 }
 
-bool reserve_admits(struct reserve *r, const struct front *f, struct str topic, const union addr *sender,
-                    size_t bytes)
+bool reserve_admits(struct reserve *r, const struct front *f, const union addr *sender, size_t bytes)
 {
     if (!has_host(r, sender))
         return false;
-    uint64_t size = log_bytes(f), limit = r->full_bytes + 2 * r->part_bytes;
-    if (size < r->full_bytes + r->part_bytes && !str_is(topic, r->holder.reader.topic))
-        return true;
+    uint64_t size = log_bytes(f), limit = r->full_bytes + r->bytes;
     struct reserve_sender *used = r->is_granted && size < limit ? get_sender(r, sender) : NULL;
     if (!used || used->bytes > (limit - size) / GRANT_SHARE)
         return false;

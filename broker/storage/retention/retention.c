@@ -12,18 +12,15 @@
 #include "broker/state/archive/archive.h"
 #include "broker/storage/retention/age_clock.h"
 #include "broker/storage/retention/agreement.h"
+#include "broker/storage/retention/deleter.h"
 #include "broker/storage/retention/disk_space.h"
 #include "broker/storage/retention/forget.h"
 #include "broker/storage/retention/laggards.h"
 #include "broker/storage/retention/min_offsets.h"
-#include "broker/storage/retention/move.h"
-#include "broker/storage/retention/reserve.h"
-#include "broker/storage/retention/retention_report.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
-#include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
 
 #define LOOK_MS             1000u
@@ -31,30 +28,16 @@
 #define ARCHIVE_PATIENCE_MS 10000u
 #define NEAR_PERCENT        2u /* of the disk */
 
-/* One deletion. All positions say that the log before them goes, or may go. */
-struct plan {
-    dl_pos_t begin;       /* It has gone already. */
-    dl_pos_t expired;     /* It is older than fileReservedTime. */
-    dl_pos_t by_age;      /* It goes for its age at this hour. */
-    dl_pos_t unforced;    /* It goes for its age or for logMaxBytes. */
-    dl_pos_t before;      /* It goes for any cause. */
-    dl_pos_t needed_from; /* No delayed message or transaction waits in it. */
-    bool retains;         /* retainUnreadMessages when the plan was made. */
-    bool is_recounted;    /* A second survey counts the released messages that go. */
-    enum retention_block block;
-    dl_peer_t laggard; /* For BLOCK_REPLICA. */
-};
-
 struct retention {
     struct front *f;
     struct disk_space_watch *disk_space;
-    struct mover *mover;
     struct damage *damage;
-    struct timer timer, recount_timer;
+    struct deleter *deleter;
+    struct timer timer;
     struct piecework tidy;
     uint64_t decided_ms;   /* loop time: when the leader thought about it last */
     dl_pos_t end_pos;      /* of the log, then; 0: this replica did not lead */
-    bool busy;             /* `plan` is being surveyed or proposed. */
+    uint32_t hours;        /* in which that plan deleted by age */
     dl_pos_t restored_end; /* See retention_protect_restored. */
     uint64_t restored_ms;
     dl_pos_t wanted;           /* See retention_wanted. */
@@ -62,13 +45,9 @@ struct retention {
     bool is_asked;             /* retention_now waits for the agreement. */
     struct age_clock clock;
     struct agreement agreement;
-    struct plan plan;
-    struct unread_survey *survey;
-    struct unread_result found; /* What the proposed deletion loses. */
     struct laggards laggards;
     struct min_offsets min_offsets;
     struct retention_report report;
-    struct reserve reserve;
 };
 
 /* ---- the leader: how much? ---- */
@@ -81,6 +60,11 @@ static uint64_t agreed(const struct retention *r, enum keep_setting setting)
 static bool retains_unread(const struct retention *r)
 {
     return agreed(r, KEEP_UNREAD) != 0;
+}
+
+bool retention_keeps_owed(const struct retention *r)
+{
+    return state_level(r->f->state) >= LEVEL_OWED && retains_unread(r);
 }
 
 /* A backup of an older release stays below LEVEL_RETENTION until all replicas run. Only the note tells of it then. */
@@ -115,14 +99,6 @@ const struct agreement *retention_agreement(const struct retention *r)
     return &r->agreement;
 }
 
-static uint64_t used_percent(const struct front *f)
-{
-    struct dl_space space;
-    dl_store_space(f->store, &space);
-    uint64_t all = space.used + space.available;
-    return all > 0 ? space.used * 100 / all : 0;
-}
-
 static dl_pos_t segment_start(const struct front *f, dl_pos_t position)
 {
     return dl_store_segment_of(f->store, dl_store_first_at(f->store, position));
@@ -150,6 +126,11 @@ static dl_pos_t find_forced(const struct retention *r, const struct dl_store_vie
     /* Links and disk use must come from the same measurement: a backup both makes links and fills the disk. */
     uint64_t used = MIN(space.used, space.look.used);
     uint64_t limit = (space.used + space.available) * agreed(r, KEEP_DISK_PERCENT) / 100;
+    /* On a small disk, the room for carrying would stop sends before that ratio is reached. */
+    uint64_t carrying = disk_space_for_carrying(r->disk_space), all = space.used + space.available;
+    if (carrying > 0 && agreed(r, KEEP_DISK_PERCENT) < (uint64_t)f->settings->disk_warning_percent)
+        limit =
+            MIN(limit, all - MIN(all, space.needed + carrying + (uint64_t)f->settings->segment_bytes / 2));
     if (agreed(r, KEEP_ON_FULL_DISK) || used == 0 || used < limit)
         return 0;
     if (space.look.oldest_is_linked) {
@@ -167,7 +148,7 @@ static dl_pos_t find_forced(const struct retention *r, const struct dl_store_vie
     }
     dl_pos_t goal = space.look.begin_pos + excess;
     /* Unread messages go step by step, because whatever has filled the disk may go away again. */
-    if (!retains_unread(r) && !settings_archives(f->settings))
+    if ((!retains_unread(r) || retention_keeps_owed(r)) && !settings_archives(f->settings))
         goal = MIN(goal, MAX(state_log_begin(f->state), log->begin_pos) + written + 1);
     return MIN(round_up_to_segment(f, goal), newest);
 }
@@ -182,7 +163,7 @@ static bool old_store_may_remain(const struct retention *r, const struct dl_stor
 }
 
 /* By the settings alone. Notes where the log ends, for the next time. */
-static struct plan make_plan(struct retention *r, uint32_t hours, uint64_t now_ms)
+static struct deletion_plan make_plan(struct retention *r, uint32_t hours, uint64_t now_ms)
 {
     const struct front *f = r->f;
     const struct settings *s = f->settings;
@@ -191,15 +172,15 @@ static struct plan make_plan(struct retention *r, uint32_t hours, uint64_t now_m
     uint64_t reserved_ms = agreed(r, KEEP_LOG_HOURS) * HOUR_MS, max_bytes = agreed(r, KEEP_LOG_BYTES);
     uint64_t written = r->end_pos > 0 && log.end_pos > r->end_pos ? log.end_pos - r->end_pos : 0;
     r->end_pos = log.end_pos;
-    struct plan plan = {.begin = state_log_begin(f->state), .retains = retains_unread(r)};
+    struct deletion_plan plan = {.begin = state_log_begin(f->state), .expiry = retention_expiry(r)};
     bool has_restored = plan.begin < r->restored_end && now_ms < r->restored_ms + reserved_ms;
-    struct expiry expiry = retention_expiry(r);
-    dl_pos_t expired = has_restored ? 0 : expiry_position(&expiry, reserved_ms);
+    dl_pos_t expired = has_restored ? 0 : expiry_position(&plan.expiry, reserved_ms);
     plan.expired = MIN(expired, state_last_messages(f->state)); /* An idle group keeps those. */
     plan.by_age = plan.begin;
-    if (hours >> clock_hour() & 1 || used_percent(f) >= (uint64_t)s->disk_clean_percent)
+    if (hours >> clock_hour() & 1 || disk_space_used_percent(f->store) >= (uint64_t)s->disk_clean_percent)
         plan.by_age = MAX(plan.begin, plan.expired);
     plan.unforced = plan.by_age;
+    max_bytes += state_archive(f->state)->carried_bytes;
     if (log.end_pos > max_bytes)
         plan.unforced = MAX(plan.by_age, log.end_pos - max_bytes);
     dl_pos_t forced = find_forced(r, &log, written, &plan.block);
@@ -220,123 +201,17 @@ static bool disk_is_tight(const struct front *f, struct disk_space_watch *disk_s
 {
     const struct settings *s = f->settings;
     const char *why;
-    return used_percent(f) + NEAR_PERCENT >= (uint64_t)MIN(s->disk_force_percent, s->disk_warning_percent) ||
+    return disk_space_used_percent(f->store) + NEAR_PERCENT >=
+               (uint64_t)MIN(s->disk_force_percent, s->disk_warning_percent) ||
            disk_space_is_short(disk_space, &why);
 }
 
 /* ---- the leader: deleting ---- */
 
-/* With an archive, making room is the ordinary way and loses no topic's messages. */
-static bool is_forced(const struct retention *r)
-{
-    return r->plan.before > r->plan.unforced && state_archive(r->f->state)->head.origin == 0;
-}
-
-static void on_proposed(void *ctx, int err, const struct dl_entry *e, const struct state_result *result)
-{
-    struct retention *r = ctx;
-    const struct plan *plan = &r->plan;
-    (void)e;
-    r->busy = false;
-    if (err == 0 && result->code != 0) {
-        LOG_ERROR("the log cannot forget its oldest part", "code=%d remark=\"%s\"", result->code,
-                  result->remark);
-        return;
-    }
-    /* After these two errors the entry may still commit under the next leader, which would not count it. */
-    if (err != 0 && err != ERR_TIMEOUT && err != ERR_CLOSED)
-        return;
-    report_count_losses(&r->report, &r->found, clock_wall_ms());
-    if (is_forced(r)) {
-        r->report.forced_count++;
-        r->report.forced_bytes += plan->before - plan->unforced;
-        r->report.forced_ms = clock_wall_ms();
-    }
-}
-
-static void propose_deletion(struct retention *r, const struct unread_result *found)
-{
-    const struct front *f = r->f;
-    const struct plan *plan = &r->plan;
-    const char *cause = plan->before > plan->by_age ? "logMaxBytes" : "fileReservedTime";
-    if (is_forced(r)) {
-        cause = "diskSpaceCleanForciblyRatio";
-        LOG_WARN("deleting the oldest messages for room on the disk, whatever their age",
-                 "used_percent=%" PRIu64 " bytes=%" PRIu64 " before=%" PRIu64, used_percent(f),
-                 plan->before - plan->unforced, plan->before);
-    }
-    report_log_losses(found, plan->retains && !plan->is_recounted ? "fileReservedTime" : cause);
-    r->found = *found;
-    Ledgermq__Command__LogForget forget = LEDGERMQ__COMMAND__LOG_FORGET__INIT;
-    forget.before = plan->before;
-    r->busy = true;
-    propose_command(f->proposals, CMD_LOG_FORGET, &forget.base, on_proposed, r);
-}
-
-static void note_block(struct retention *r)
-{
-    char replica[16] = "";
-    if (r->plan.block == BLOCK_REPLICA)
-        snprintf(replica, sizeof replica, "n%u", r->plan.laggard - 1);
-    report_block(&r->report, r->plan.block, replica);
-    reserve_close(&r->reserve);
-}
-
-/* How many released messages go is known only once the first survey has found the holders. */
-static void recount(struct retention *r)
-{
-    struct plan *plan = &r->plan;
-    plan->is_recounted = r->busy = true;
-    timer_start(&r->recount_timer, 0);
-}
-
-static void on_recount_time(void *arg)
-{
-    struct retention *r = arg;
-    unread_start(r->survey, &(struct unread_query){r->plan.expired, r->plan.before, r->plan.before, NULL});
-}
-
-static void on_surveyed(void *arg, const struct unread_result *found)
-{
-    struct retention *r = arg;
-    const struct front *f = r->f;
-    struct plan *plan = &r->plan;
-    r->busy = false;
-    if (!gate_can_write(f->gate) || plan->retains != retains_unread(r))
-        return;
-    if (plan->is_recounted) {
-        if (found->holder_count == 0) /* Otherwise a reader has come meanwhile. */
-            propose_deletion(r, found);
-        return;
-    }
-    if (found->holder_count > 0) {
-        char holders[REPORT_TEXT_MAX];
-        report_name_holders(found, holders);
-        report_block(&r->report, BLOCK_UNREAD, holders);
-        reserve_open(&r->reserve, f, r->disk_space, &found->holders[0], loop_now_ms(f->loop));
-        /* To delete the read part of the holder's segment would free nothing. */
-        dl_pos_t hold = segment_start(f, found->holders[0].position);
-        plan->before = MIN(plan->before, MAX(hold, plan->expired));
-    } else {
-        note_block(r);
-    }
-    if (plan->before <= plan->begin)
-        return;
-    mover_start(r->mover, plan->before);
-    plan->before = MIN(plan->before, plan->needed_from);
-    if (plan->before <= plan->begin) /* Its waiting messages have to be moved first. */
-        return;
-    if (plan->retains && found->has_releases && plan->before > plan->expired)
-        recount(r);
-    else
-        propose_deletion(r, found);
-}
-
 /* It is usual to wait a little for the archive, so that is reported only when it lasts. */
-static void wait_for_archive(struct retention *r)
+static void wait_for_archive(struct retention *r, struct deletion_plan *plan)
 {
     const struct front *f = r->f;
-    struct plan *plan = &r->plan;
     bool is_yet_to_begin = settings_archives(f->settings) && state_archive(f->state)->head.origin == 0;
     bool is_held = front_ask(f, EVENT_HOLDS_LOG, NULL);
     r->wanted = plan->before;
@@ -352,15 +227,14 @@ static void wait_for_archive(struct retention *r)
 static void decide(struct retention *r, uint32_t hours)
 {
     const struct front *f = r->f;
-    if (!gate_can_write(f->gate) || r->busy || state_level(f->state) < LEVEL_REPEATS ||
+    if (!gate_can_write(f->gate) || !deleter_is_ready(r->deleter) || state_level(f->state) < LEVEL_REPEATS ||
         standby_is_on(f->settings, f->state) || !agreement_is_reached(&r->agreement))
         return;
-    hours = r->is_asked ? UINT32_MAX : hours;
+    r->hours = r->is_asked ? UINT32_MAX : hours;
     r->is_asked = false;
     r->decided_ms = loop_now_ms(f->loop);
-    struct plan *plan = &r->plan;
-    *plan = make_plan(r, hours, clock_wall_ms());
-    wait_for_archive(r);
+    struct deletion_plan made = make_plan(r, r->hours, clock_wall_ms()), *plan = &made;
+    wait_for_archive(r, plan);
     dl_pos_t limit = plan->before > plan->begin
                          ? laggards_limit(&r->laggards, f, plan->before, disk_is_tight(f, r->disk_space),
                                           r->decided_ms, &plan->laggard)
@@ -369,19 +243,14 @@ static void decide(struct retention *r, uint32_t hours)
     if (limit < plan->before && limit < segment_start(f, plan->before) && plan->block == BLOCK_NONE)
         plan->block = BLOCK_REPLICA;
     plan->before = limit;
-    if (plan->before <= plan->begin) {
-        note_block(r);
-        return;
-    }
-    plan->needed_from = state_needed_from(f->state);
-    struct unread_query query = {.expired = plan->expired,
-                                 .lost_before = MIN(plan->before, plan->needed_from)};
-    if (plan->retains) {
-        query.lost_before = MIN(query.lost_before, plan->expired);
-        query.hold_before = plan->before;
-    }
-    r->busy = true;
-    unread_start(r->survey, &query);
+    deleter_start(r->deleter, plan);
+}
+
+/* A deletion that an operator has asked for goes on to its end. */
+static void plan_again(void *arg)
+{
+    struct retention *r = arg;
+    decide(r, r->hours);
 }
 
 static void on_abandoned(void *ctx, int err, const struct dl_entry *e, const struct state_result *result)
@@ -418,7 +287,7 @@ static void follow(struct retention *r)
     r->laggards = (struct laggards){0};
     r->report.block = BLOCK_NONE;
     r->report.blocked_by[0] = '\0';
-    reserve_close(&r->reserve);
+    deleter_follow(r->deleter);
 }
 
 /* ---- every replica ---- */
@@ -446,8 +315,14 @@ static void on_time(void *arg)
 void retention_now(struct retention *r)
 {
     agreement_refresh(&r->agreement);
-    r->is_asked = !agreement_is_reached(&r->agreement);
+    r->is_asked = gate_role(r->f->gate)->serving;
     decide(r, UINT32_MAX);
+}
+
+void retention_on_applied(struct retention *r)
+{
+    age_clock_on_applied(&r->clock);
+    deleter_on_applied(r->deleter);
 }
 
 dl_pos_t retention_wanted(const struct retention *r)
@@ -471,36 +346,36 @@ bool retention_is_near_force(const struct retention *r)
 {
     const struct settings *s = r->f->settings;
     return s->clean_forcibly && !settings_archives(s) &&
-           used_percent(r->f) + NEAR_PERCENT >= (uint64_t)s->disk_force_percent;
+           disk_space_used_percent(r->f->store) + NEAR_PERCENT >= (uint64_t)s->disk_force_percent;
 }
 
 const char *retention_holders(struct retention *r, struct str topic, const union addr *sender, size_t bytes)
 {
-    if (r->report.block != BLOCK_UNREAD || !retains_unread(r) || str_starts(topic, RETRY_PREFIX) ||
-        str_starts(topic, DLQ_PREFIX) || reserve_admits(&r->reserve, r->f, topic, sender, bytes))
-        return NULL;
-    return r->report.blocked_by;
+    return r->report.block == BLOCK_UNREAD ? deleter_refusal(r->deleter, topic, sender, bytes) : NULL;
 }
 
 void retention_note_consumer(struct retention *r, struct str group, const union addr *address)
 {
-    reserve_note_consumer(&r->reserve, group, address);
+    deleter_note_consumer(r->deleter, group, address);
 }
 
 void retention_print_metrics(const struct retention *r, const char *labels, struct bld *out)
 {
     static const char no_room[] = "ledgermq_catch_up_blocked";
     report_print_metrics(&r->report, labels, out);
+    report_print_owed(deleter_owed(r->deleter), labels, out);
     metrics_family(out, no_room, "1 when this replica needs a snapshot and has no room for it", METRIC_GAUGE);
     metrics_value(out, no_room, labels, "", r->damage->no_room[0] != '\0');
 }
 
 void retention_put_info(const struct retention *r, struct jw *w)
 {
-    jw_put_cstr(w, "retainUnreadMessages", r->f->settings->retain_unread ? "true" : "false");
+    jw_put_cstr(w, "retainUnreadMessages", agreement_own_value(r->f, KEEP_UNREAD) ? "true" : "false");
     jw_put_cstr(w, "catchUpBlocked", r->damage->no_room);
     jw_put_u64_text(w, "retentionClockMs", state_retention(r->f->state)->clock_ms);
+    jw_put_cstr(w, "keepsOwed", retention_keeps_owed(r) ? "true" : "false");
     report_put_info(&r->report, w);
+    report_put_owed(deleter_owed(r->deleter), w);
 }
 
 /* ---- life ---- */
@@ -511,13 +386,12 @@ struct retention *retention_new(struct front *f, struct disk_space_watch *disk_s
     struct retention *r = mem_new(1, sizeof *r);
     r->f = f;
     r->disk_space = disk_space;
-    r->mover = mover;
     r->damage = damage;
-    r->survey = unread_new(f, on_surveyed, r);
+    r->deleter =
+        deleter_new(&(struct deleter_parts){f, disk_space, mover, &r->agreement, &r->report, plan_again, r});
     r->min_offsets.f = r->agreement.f = f;
     age_clock_init(&r->clock, f);
     r->tidy = (struct piecework){.next = tidy_piece, .arg = r};
-    timer_init(&r->recount_timer, f->loop, on_recount_time, r);
     timer_init(&r->timer, f->loop, on_time, r);
     timer_start(&r->timer, LOOK_MS);
     return r;
@@ -526,14 +400,13 @@ struct retention *retention_new(struct front *f, struct disk_space_watch *disk_s
 void retention_stop(struct retention *r)
 {
     timer_stop(&r->timer);
-    timer_stop(&r->recount_timer);
+    deleter_stop(r->deleter);
 }
 
 void retention_free(struct retention *r)
 {
     timer_release(&r->timer);
-    timer_release(&r->recount_timer);
     age_clock_release(&r->clock);
-    unread_free(r->survey);
+    deleter_free(r->deleter);
     free(r);
 }

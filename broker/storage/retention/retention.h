@@ -1,19 +1,16 @@
 /*
  * retention.h - the log forgets its oldest part.
  *
- *   leader, every cleanResourceInterval:  how much? --> who has not read it? (unread.h, retention_report.h)
- *                                                   --> what still waits there is moved (move.h)
- *                                                   --> one entry, CMD_LOG_FORGET: from here on it is kept
+ *   leader, every cleanResourceInterval:  how much? --> what still waits there is moved (move.h)
+ *                                                   --> what is owed is carried, and the rest deleted (deleter.h)
  *   every replica, every second:          segments before that go (dledger/store), then their part of the index
  *
  * How much: what is older than fileReservedTime, in the hours of deleteWhen or when the disk is used beyond
- * diskMaxUsedSpaceRatio; what is more than logMaxBytes; and, whatever its age, while the disk is used beyond
+ * diskMaxUsedSpaceRatio; what is more than logMaxBytes, carried objects aside; and, whatever its age, while the disk is used beyond
  * diskSpaceCleanForciblyRatio: whole segments, each time at most as much as was written since and one more, and only
  * if that frees the room that is needed.
  *
- * With retainUnreadMessages the deletion stops at the oldest unread message that has not expired, and sends are refused
- * until it can go on. It also waits for followers that are catching up (laggards.h), and for the archive.
- * Loop thread.
+ * The deletion waits for followers that are catching up (laggards.h), and for the archive. Loop thread.
  */
 #ifndef BROKER_FRONT_RETENTION_H
 #define BROKER_FRONT_RETENTION_H
@@ -41,6 +38,10 @@ struct retention *retention_new(struct front *f, struct disk_space_watch *disk_s
 /* Node and store are about to go. */
 void retention_stop(struct retention *r);
 void retention_free(struct retention *r);
+/* Call it after entries were applied. */
+void retention_on_applied(struct retention *r);
+/* Returns true if what groups are owed (claims.h) outlives every deletion. */
+bool retention_keeps_owed(const struct retention *r);
 /* An operator does not want to wait for the hours of deleteWhen. */
 void retention_now(struct retention *r);
 /* Returns the present time and settings, for the functions of expiry.h. */
@@ -57,7 +58,7 @@ void retention_note_expired(struct retention *r, const struct unread_result *los
 void retention_protect_restored(struct retention *r, dl_pos_t end, uint64_t restored_ms);
 /* A little more on the disk, and messages are forgotten whatever their age. */
 bool retention_is_near_force(const struct retention *r);
-/* Returns the readers that hold the log if a send of `bytes` is to be refused, or NULL. Retries and dead letters
+/* Returns who holds the disk, and the remedy, if a send of `bytes` is to be refused; or NULL. Retries and dead letters
  * pass, because consumers cannot commit without them, and so do those of reserve.h. The text is lent for this turn. */
 const char *retention_holders(struct retention *r, struct str topic, const union addr *sender, size_t bytes);
 /* A consumer of the group commits from this address. Its heartbeats may reach only a follower. */

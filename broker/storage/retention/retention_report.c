@@ -34,6 +34,11 @@ static const struct {
     [BLOCK_ARCHIVE] = {"archive", "retention waits until the archive has the oldest messages"},
 };
 
+static const char *const holder_kinds[] = {[HOLDER_GROUP] = "group",
+                                           [HOLDER_TRIAL] = "trial",
+                                           [HOLDER_OPERATOR] = "operator",
+                                           [HOLDER_POLICY] = "policy"};
+
 /* ---- losses ---- */
 
 static void log_loss(const struct reader_name *reader, uint64_t messages, const char *cause)
@@ -124,6 +129,35 @@ void report_name_holders(const struct unread_result *found, char text[REPORT_TEX
         snprintf(text + len, REPORT_TEXT_MAX - len, ", and %u more", found->holder_count - listed);
 }
 
+void report_name_largest(const struct state *s, const struct holder *holder, uint32_t more,
+                         char text[REPORT_TEXT_MAX])
+{
+    const char *group = holder->reader.group, *topic = holder->reader.topic;
+    const struct topic *t = state_topic(s, str_of(topic));
+    char others[32] = "";
+    if (more > 0)
+        snprintf(others, sizeof others, ", and %u more", more);
+    if (holder->kind == HOLDER_POLICY)
+        snprintf(text, REPORT_TEXT_MAX,
+                 "the retention of topic %s%s. Shorten it with: mqadmin topic alter %s --retention TIME",
+                 topic, others, topic);
+    else if (holder->kind == HOLDER_OPERATOR)
+        snprintf(text, REPORT_TEXT_MAX,
+                 "topic %s%s. Handle them, or give them up with: mqadmin releaseReader -t %s", topic, others,
+                 topic);
+    else if (t && state_has_offsets(s, str_of(group), t))
+        snprintf(
+            text, REPORT_TEXT_MAX,
+            "group %s on topic %s%s. Consume them, or give them up with: mqadmin group reset %s --topic %s "
+            "--to end",
+            group, topic, others, group, topic);
+    else
+        snprintf(
+            text, REPORT_TEXT_MAX,
+            "group %s on topic %s%s. Consume them, or give them up with: mqadmin releaseReader -g %s -t %s",
+            group, topic, others, group, topic);
+}
+
 void report_block(struct retention_report *r, enum retention_block block, const char *by)
 {
     if (block != r->block && block == BLOCK_NONE)
@@ -138,13 +172,16 @@ void report_block(struct retention_report *r, enum retention_block block, const 
 
 /* ---- metrics ---- */
 
+/* `kind` is that of a holder, or NULL. */
 static void print_reader(struct bld *out, const char *name, const char *labels,
-                         const struct reader_name *reader, uint64_t value)
+                         const struct reader_name *reader, const char *kind, uint64_t value)
 {
     char topic[2 * sizeof reader->topic], group[2 * sizeof reader->group], own[2 * READER_TEXT_MAX];
     metrics_escape_label(reader->topic, topic);
     metrics_escape_label(reader->group, group);
-    snprintf(own, sizeof own, "topic=\"%s\",group=\"%s\"", topic, group);
+    int len = snprintf(own, sizeof own, "topic=\"%s\",group=\"%s\"", topic, group);
+    if (kind)
+        snprintf(own + len, sizeof own - (size_t)len, ",kind=\"%s\"", kind);
     metrics_value(out, name, labels, own, value);
 }
 
@@ -164,10 +201,10 @@ void report_print_metrics(const struct retention_report *r, const char *labels, 
     metrics_family(out, total, "unread messages deleted while this replica led, by `topic` and `group`",
                    METRIC_COUNTER);
     for (const struct reader_losses *row = r->readers; row < r->readers + r->reader_count; row++)
-        print_reader(out, total, labels, &row->reader, row->messages);
+        print_reader(out, total, labels, &row->reader, NULL, row->messages);
     metrics_family(out, age, "time since the last such deletion, by `topic` and `group`", METRIC_GAUGE);
     for (const struct reader_losses *row = r->readers; row < r->readers + r->reader_count; row++)
-        print_reader(out, age, labels, &row->reader, (now_ms - MIN(row->last_ms, now_ms)) / 1000);
+        print_reader(out, age, labels, &row->reader, NULL, (now_ms - MIN(row->last_ms, now_ms)) / 1000);
     print_counter(out, "ledgermq_forced_deletions_total",
                   "deletions for diskSpaceCleanForciblyRatio while this replica led", labels,
                   r->forced_count);
@@ -182,7 +219,65 @@ void report_print_metrics(const struct retention_report *r, const char *labels, 
     }
 }
 
+static void print_gauge(struct bld *out, const char *name, const char *help, const char *labels,
+                        uint64_t value)
+{
+    metrics_family(out, name, help, METRIC_GAUGE);
+    metrics_value(out, name, labels, "", value);
+}
+
+void report_print_owed(struct owed_report r, const char *labels, struct bld *out)
+{
+    static const char bytes[] = "ledgermq_holder_bytes", messages[] = "ledgermq_holder_messages";
+    const struct holder *first = r.owed->holders, *end = first + MIN(r.owed->holder_count, OWED_HOLDERS_MAX);
+    print_gauge(out, "ledgermq_owed_bytes",
+                "estimated size of the messages that no deletion may take; 0 on a follower", labels,
+                r.pressure->owed_bytes);
+    print_gauge(out, "ledgermq_owed_limit_bytes",
+                "that size from which a short disk refuses their topics; 0 with an archive or on a follower",
+                labels, r.pressure->limit_bytes);
+    print_gauge(out, "ledgermq_owed_full_timestamp_seconds",
+                "when that limit is reached at the present growth; 0 without growth", labels,
+                r.pressure->full_ms / 1000);
+    print_gauge(out, "ledgermq_carried_bytes", "size of the objects in which the log carries older messages",
+                labels, r.carried_bytes);
+    print_counter(out, "ledgermq_carried_bytes_total", "bytes of such objects written while this replica led",
+                  labels, r.written_bytes);
+    metrics_family(out, bytes,
+                   "estimated size of what the ten largest holders are owed, by `topic`, `group` and `kind`",
+                   METRIC_GAUGE);
+    for (const struct holder *h = first; h < end; h++)
+        print_reader(out, bytes, labels, &h->reader, holder_kinds[h->kind], h->sum.bytes);
+    metrics_family(out, messages, "messages that those holders are owed, by `topic`, `group` and `kind`",
+                   METRIC_GAUGE);
+    for (const struct holder *h = first; h < end; h++)
+        print_reader(out, messages, labels, &h->reader, holder_kinds[h->kind], h->sum.messages);
+}
+
 /* ---- request 28 ---- */
+
+/* "kind,group,topic,messages,bytes;...", the largest first. */
+static void put_holders(const struct owed *owed, struct jw *w)
+{
+    char text[OWED_HOLDERS_MAX * (2 * sizeof(struct escaped_name) + 64)] = "";
+    size_t len = 0;
+    for (const struct holder *h = owed->holders;
+         h < owed->holders + MIN(owed->holder_count, OWED_HOLDERS_MAX); h++)
+        len += (size_t)snprintf(
+            text + len, sizeof text - len, "%s%s,%s,%s,%" PRIu64 ",%" PRIu64, len > 0 ? ";" : "",
+            holder_kinds[h->kind], light_name_as_field(str_of(h->reader.group)).text,
+            light_name_as_field(str_of(h->reader.topic)).text, h->sum.messages, h->sum.bytes);
+    jw_put_cstr(w, "owedHolders", text);
+}
+
+void report_put_owed(struct owed_report r, struct jw *w)
+{
+    jw_put_u64_text(w, "owedBytes", r.pressure->owed_bytes);
+    jw_put_u64_text(w, "owedLimitBytes", r.pressure->limit_bytes);
+    jw_put_u64_text(w, "owedFullTime", r.pressure->full_ms);
+    jw_put_u64_text(w, "carriedBytes", r.carried_bytes);
+    put_holders(r.owed, w);
+}
 
 /* "topic,group,messages,ms;...", the newest first. */
 static void put_newest_losses(const struct retention_report *r, struct jw *w)

@@ -7,6 +7,7 @@
 #ifndef BROKER_FRONT_RETENTION_REPORT_H
 #define BROKER_FRONT_RETENTION_REPORT_H
 
+#include "broker/storage/retention/pressure.h"
 #include "broker/storage/retention/unread.h"
 #include "common/json/json.h"
 
@@ -15,7 +16,7 @@
 
 enum retention_block {
     BLOCK_NONE,
-    BLOCK_UNREAD,      /* retainUnreadMessages keeps unread messages, and sends are refused. */
+    BLOCK_UNREAD,      /* Unread messages fill the disk, and sends are refused. */
     BLOCK_LINKED,      /* The oldest segment has a hard link, so deleting it frees nothing. */
     BLOCK_OTHER_FILES, /* Deleting the whole log would not free enough. */
     BLOCK_REPLICA,     /* A replica still needs what is to be deleted. */
@@ -36,17 +37,31 @@ struct retention_report {
     char blocked_by[REPORT_TEXT_MAX];
 };
 
+/* What the leader has last measured. */
+struct owed_report {
+    const struct owed *owed;
+    const struct pressure *pressure;
+    uint64_t carried_bytes,
+        written_bytes; /* of the carried objects in the log, and of all that it has written */
+};
+
 /* Logs the losses of a deletion that is about to be proposed: a leader may die before it learns the outcome. */
 void report_log_losses(const struct unread_result *found, const char *cause);
 /* Counts the losses of a deletion that has happened. */
 void report_count_losses(struct retention_report *r, const struct unread_result *found, uint64_t now_ms);
 /* Writes "group g on topic T, topic U (no group), and 3 more". */
 void report_name_holders(const struct unread_result *found, char text[REPORT_TEXT_MAX]);
+/* Writes "group g on topic T, and 3 more", and then what an operator can do about that holder. */
+void report_name_largest(const struct state *s, const struct holder *holder, uint32_t more,
+                         char text[REPORT_TEXT_MAX]);
 /* Notes what blocks retention now, and logs it. `by` names the readers or the replica, or is empty. */
 void report_block(struct retention_report *r, enum retention_block block, const char *by);
 
 void report_print_metrics(const struct retention_report *r, const char *labels, struct bld *out);
 /* Adds members to an open JSON object. All values are texts. */
 void report_put_info(const struct retention_report *r, struct jw *w);
+/* The same two for what is owed. */
+void report_print_owed(struct owed_report r, const char *labels, struct bld *out);
+void report_put_owed(struct owed_report r, struct jw *w);
 
 #endif

@@ -11,6 +11,7 @@
 #include "broker/pipeline/creation/create.h"
 #include "broker/state/archive/archive.h"
 #include "broker/state/tables/drains.h"
+#include "broker/storage/retention/owed.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "broker/storage/retention/unread_light.h"
 #include "common/base/mem.h"
@@ -30,6 +31,8 @@ struct reader {
     dl_pos_t hold_from; /* Messages before this position hold nothing. */
     struct cut *cut;    /* of the topic, in a survey of cuts */
     struct unread_sum sum;
+    enum holder_kind kind;
+    struct owed_sum owed;
     uint32_t queue_id, loads;
 };
 
@@ -116,19 +119,36 @@ static bool find_span(struct unread_survey *s, const struct topic *t, uint64_t u
     return true;
 }
 
+/* As add_queue. Without the row, more counts as owed. */
+static bool add_owed(struct unread_survey *s, const struct topic *t, uint64_t unread)
+{
+    struct reader *r = &s->reader;
+    if (r->hold_from > 0) {
+        struct offset_range first = state_offset_at(s->f->state, t, r->queue_id, r->hold_from);
+        if (MAX(unread, first.low) < first.high &&
+            wants_load(s, state_offset_to_load(s->f->state, t, r->queue_id, r->hold_from)))
+            return false;
+        unread = MAX(unread, first.low);
+    }
+    owed_add_queue(s->query.owed, t, r->queue_id, unread, &r->owed);
+    return true;
+}
+
 /* Returns false, and has added nothing, if a row must be loaded first. */
 static bool add_queue(struct unread_survey *s, const struct topic *t)
 {
     struct reader *r = &s->reader;
     const struct unread_query *q = &s->query;
     uint64_t unread = first_unread(s, t);
+    if (q->owed)
+        return add_owed(s, t, unread);
     if (r->cut) { /* Nobody begins to read a queue that the routes hide. */
         if (unread > 0 || r->queue_id < topic_queues(t) || r->name.group[0] == '\0')
             r->sum.lost += cut_count_unread(r->cut, s->f->state, str_of(r->name.group), r->queue_id, unread);
         return true;
     }
     struct span lost, held;
-    if (!find_span(s, t, unread, r->lost_from, q->lost_before, &lost) ||
+    if (!find_span(s, t, unread, MAX(r->lost_from, q->lost_from), q->lost_before, &lost) ||
         !find_span(s, t, unread, r->hold_from, q->hold_before, &held))
         return false;
     if (held.count > 0) {
@@ -158,6 +178,8 @@ static bool next_queue(struct unread_survey *s)
     struct reader *r = &s->reader;
     const struct topic *t = state_topic_by_uid(s->f->state, r->topic_uid);
     if (!t || r->queue_id >= t->queue_count) {
+        if (t && s->query.owed)
+            owed_add_holder(s->query.owed, t, &(struct holder){r->name, r->kind, r->owed});
         if (t && r->cut)
             cut_add_reader(r->cut, r->name.group, r->sum.lost);
         if (t && (!r->cut || r->lost_from != UNREAD_NOWHERE))
@@ -189,22 +211,38 @@ static bool claim_topic(void *arg, uint32_t uid)
     return was_marked;
 }
 
+static bool is_archived(const struct unread_survey *s, const struct topic *t)
+{
+    return state_archive(s->f->state)->head.origin != 0 && archive_takes_topic(t);
+}
+
+static bool concerns(const struct unread_survey *s, const struct topic *t)
+{
+    const struct unread_query *q = &s->query;
+    if (q->owed)
+        return !expiry_has_own_time(t);
+    /* What the log forgets of an archived topic is not lost. */
+    return s->reader.cut || ((!q->cuts || q->covers_log) && !is_archived(s, t));
+}
+
 static void begin_reader(struct unread_survey *s, const struct topic *t, struct str group, dl_pos_t lost_from)
 {
     struct reader *r = &s->reader;
+    int claim = group.len > 0 ? unread_claim(s->f, &s->query, group, t) : CLAIM_OWED;
+    if (claim < 0)
+        return;
     dl_pos_t released = group.len == 0 ? state_released_before(s->f->state, t->uid, STR("")) : 0;
-    *r = (struct reader){.topic_uid = t->uid,
-                         .lost_from = released > 0 ? 0 : lost_from,
+    *r = (struct reader){.lost_from = released > 0 ? 0 : lost_from,
                          .hold_from = MAX(released, s->query.expired),
                          .cut = cuts_find(s->query.cuts, t->uid),
-                         .sum.hold = UNREAD_NOWHERE};
+                         .sum.hold = UNREAD_NOWHERE,
+                         .kind = group.len == 0         ? HOLDER_OPERATOR
+                                 : claim == CLAIM_TRIAL ? HOLDER_TRIAL
+                                                        : HOLDER_GROUP};
     memcpy(r->name.topic, t->name, t->name_len);
     ENSURE(str_copy(group, r->name.group, sizeof r->name.group));
     claim_topic(s, t->uid);
-    /* What the log forgets of an archived topic is not lost. */
-    bool is_archived = state_archive(s->f->state)->head.origin != 0 && archive_takes_topic(t);
-    if (s->query.cuts ? !r->cut : is_archived)
-        r->topic_uid = 0;
+    r->topic_uid = concerns(s, t) ? t->uid : 0;
 }
 
 static void end_walk(struct walk *w)
@@ -217,7 +255,7 @@ static void end_walk(struct walk *w)
 /* Returns the uid of the next topic that the query concerns, or 0 after the last. */
 static uint32_t next_topic(struct unread_survey *s)
 {
-    if (!s->query.cuts)
+    if (!s->query.cuts || s->query.covers_log)
         return s->next_uid <= s->last_uid ? s->next_uid++ : 0;
     const struct cut *cut = s->next_cut;
     s->next_cut = cut ? cut->hh.next : NULL;
@@ -297,6 +335,37 @@ static void next_subscriber(struct unread_survey *s)
     }
 }
 
+/* Transactions that were given up wait for an operator, as dead letters do. */
+static bool waits_for_operator(const struct topic *t)
+{
+    return str_starts(str_of(t->name), DLQ_PREFIX) || str_is(str_of(t->name), TOPIC_GIVEN_UP);
+}
+
+/* A group is owed its retries before it has ever read one. */
+static void begin_retries(struct unread_survey *s, const struct topic *t)
+{
+    struct str group = str_of(t->name + strlen(RETRY_PREFIX));
+    if (state_group(s->f->state, group) && !state_has_offsets(s->f->state, group, t) &&
+        !find_row(s, t, group))
+        begin_reader(s, t, group, 0);
+}
+
+static void begin_other_holder(struct unread_survey *s, const struct topic *t, bool has_reader)
+{
+    const struct owed *owed = s->query.owed;
+    if (expiry_has_own_time(t) && archive_takes_topic(t) && !is_archived(s, t)) {
+        s->reader = (struct reader){.topic_uid = t->uid,
+                                    .hold_from = expiry_own_position(&owed->expiry, t),
+                                    .sum.hold = UNREAD_NOWHERE,
+                                    .kind = HOLDER_POLICY};
+        memcpy(s->reader.name.topic, t->name, t->name_len);
+    } else if (str_starts(str_of(t->name), RETRY_PREFIX)) {
+        begin_retries(s, t);
+    } else if (owed->keeps_unread && !has_reader && waits_for_operator(t)) {
+        begin_reader(s, t, STR(""), 0);
+    }
+}
+
 static void next_without_group(struct unread_survey *s)
 {
     uint32_t uid = next_topic(s);
@@ -304,15 +373,16 @@ static void next_without_group(struct unread_survey *s)
         s->pass = PASS_DONE;
         return;
     }
-    const struct topic *t = claim_topic(s, uid) ? NULL : state_topic_by_uid(s->f->state, uid);
-    if (!t)
+    bool has_reader = claim_topic(s, uid);
+    const struct topic *t = state_topic_by_uid(s->f->state, uid);
+    if (t && s->query.owed)
+        begin_other_holder(s, t, has_reader);
+    else if (!t || has_reader)
         return;
-    struct str name = str_of(t->name);
-    /* Transactions that were given up wait for an operator, as dead letters do. */
-    if (str_starts(name, DLQ_PREFIX) || str_is(name, TOPIC_GIVEN_UP))
+    else if (waits_for_operator(t))
         begin_reader(s, t, STR(""), 0);
-    else if (!front_is_system_topic(s->f, name))
-        begin_reader(s, t, STR(""), s->query.expired);
+    else if (!front_is_system_topic(s->f, str_of(t->name)))
+        begin_reader(s, t, STR(""), cuts_find(s->query.cuts, uid) ? UNREAD_NOWHERE : s->query.expired);
 }
 
 /* In a survey of the log it also returns false while a row is being loaded. */
@@ -380,8 +450,12 @@ struct unread_survey *unread_new(const struct front *f, unread_fn done, void *ar
     s->done = done;
     s->arg = arg;
     s->work = (struct piecework){.next = next_piece, .arg = s};
-    s->light = (struct light_survey){
-        .state = f->state, .query = &s->query, .result = &s->result, .claim_topic = claim_topic, .arg = s};
+    s->light = (struct light_survey){.f = f,
+                                     .state = f->state,
+                                     .query = &s->query,
+                                     .result = &s->result,
+                                     .claim_topic = claim_topic,
+                                     .arg = s};
     return s;
 }
 

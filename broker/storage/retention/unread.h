@@ -16,6 +16,9 @@
  *
  * Without a reader, the messages before a release mark (readers.h) are reported, and hold nothing.
  *
+ * The same readers are owed those messages, as far as they have a claim (claims.h). So is a group its retries, and the
+ * operator the dead letters. A topic with a retention of its own owes only what that keeps (owed.h).
+ *
  * The survey goes in pieces, and loads one index block at a time. Leader; loop thread.
  */
 #ifndef BROKER_FRONT_UNREAD_H

@@ -5,6 +5,7 @@
 
 #include "broker/state/light/config.h"
 #include "broker/state/light/light.h"
+#include "broker/storage/retention/owed.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/base/mem.h"
 
@@ -19,27 +20,21 @@ struct tally_key {
  * the lite topics that nobody reads. */
 struct lite_tally {
     struct tally_key key;
+    enum claim claim;
     bool reads_all;
     bool has_ordinary_reader; /* Only the head has it. */
     uint64_t lost_by_any;     /* Only the head has it. */
     struct unread_sum sum;
+    struct owed_sum owed;
     struct lite_tally *next;
     UT_hash_handle hh;
 };
 
-/* Returns the offset of the first kept message at or behind a position, or the queue's end. */
-static uint64_t offset_at(const struct state *state, const struct light_queue *q, dl_pos_t position)
-{
-    uint64_t low = light_min(state, q), high = light_end(q);
-    while (low < high) {
-        uint64_t middle = low + (high - low) / 2;
-        if (light_row_at(q, middle).position < position)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
+/* The lowest offset of the groups that have a row, but no offset, on a plain light queue. */
+struct plain_reader {
+    uint64_t queue_id, offset;
+    UT_hash_handle hh;
+};
 
 static dl_pos_t lost_before(const struct light_survey *s, uint32_t topic_uid)
 {
@@ -52,12 +47,12 @@ static dl_pos_t lost_before(const struct light_survey *s, uint32_t topic_uid)
 static uint64_t add_queue(const struct light_survey *s, const struct light_queue *q, uint64_t unread,
                           dl_pos_t lost_from, dl_pos_t released, struct unread_sum *sum)
 {
-    uint64_t first = MAX(unread, offset_at(s->state, q, lost_from));
-    uint64_t end = offset_at(s->state, q, lost_before(s, q->topic_uid));
+    uint64_t first = MAX(unread, light_offset_at(s->state, q, MAX(lost_from, s->query->lost_from)));
+    uint64_t end = light_offset_at(s->state, q, lost_before(s, q->topic_uid));
     uint64_t lost = end - MIN(first, end);
     sum->lost += lost;
-    first = MAX(unread, offset_at(s->state, q, MAX(released, s->query->expired)));
-    if (first < offset_at(s->state, q, s->query->hold_before))
+    first = MAX(unread, light_offset_at(s->state, q, MAX(released, s->query->expired)));
+    if (first < light_offset_at(s->state, q, s->query->hold_before))
         sum->hold = MIN(sum->hold, light_row_at(q, first).position);
     return lost;
 }
@@ -67,6 +62,76 @@ static void report(const struct light_survey *s, struct str topic, struct str gr
     struct reader_name name;
     ENSURE(str_copy(topic, name.topic, sizeof name.topic) && str_copy(group, name.group, sizeof name.group));
     unread_add(s->result, &name, sum);
+}
+
+static bool is_spared(const struct light_survey *s, enum claim claim)
+{
+    return s->query->spared_claim != CLAIM_NONE && claim >= s->query->spared_claim;
+}
+
+static void report_holder(const struct light_survey *s, const struct topic *parent, struct str topic,
+                          struct str group, enum claim claim, struct owed_sum sum)
+{
+    struct holder holder = {.kind = claim == CLAIM_TRIAL ? HOLDER_TRIAL : HOLDER_GROUP, .sum = sum};
+    ENSURE(str_copy(topic, holder.reader.topic, sizeof holder.reader.topic));
+    ENSURE(str_copy(group, holder.reader.group, sizeof holder.reader.group));
+    owed_add_holder(s->query->owed, parent, &holder);
+}
+
+/* ---- plain light queues that are owed ---- */
+
+/* Returns the offset from which the group is owed the queue, or OWED_NONE. */
+static uint64_t add_plain_holder(const struct light_survey *s, const struct light_queue *q, struct str group)
+{
+    int claim = unread_claim(s->f, s->query, group, NULL);
+    if (claim < 0)
+        return OWED_NONE;
+    uint64_t offset = light_progress(s->state, q, group).offset;
+    struct owed_sum sum = {0};
+    owed_count_light(q, offset, &sum);
+    if (sum.messages > 0)
+        report_holder(s, NULL, light_name_of(q).name, group, (enum claim)claim, sum);
+    return offset;
+}
+
+static struct plain_reader *find_plain_reader(const struct light_survey *s, const struct light_queue *q)
+{
+    struct plain_reader *reader;
+    HASH_FIND(hh, s->plain_readers, &q->id, sizeof q->id, reader);
+    return reader;
+}
+
+static void add_plain_reader(struct light_survey *s, const struct light_queue *q, struct str group)
+{
+    struct plain_reader *reader = find_plain_reader(s, q);
+    if (!reader) {
+        reader = mem_new(1, sizeof *reader);
+        *reader = (struct plain_reader){.queue_id = q->id, .offset = OWED_NONE};
+        HASH_ADD(hh, s->plain_readers, queue_id, sizeof reader->queue_id, reader);
+    }
+    uint64_t offset = add_plain_holder(s, q, group);
+    reader->offset = MIN(reader->offset, offset);
+}
+
+struct plain_visit {
+    const struct light_survey *survey;
+    const struct light_queue *queue;
+    uint64_t offset;
+};
+
+static void visit_plain_group(void *arg, const struct light_group *g)
+{
+    struct plain_visit *visit = arg;
+    uint64_t offset = add_plain_holder(visit->survey, visit->queue, str_of(g->name));
+    visit->offset = MIN(visit->offset, offset);
+}
+
+static uint64_t first_owed_of_plain(const struct light_survey *s, const struct light_queue *q)
+{
+    const struct plain_reader *reader = find_plain_reader(s, q);
+    struct plain_visit visit = {s, q, reader ? reader->offset : OWED_NONE};
+    light_visit_groups(s->state, q, visit_plain_group, &visit);
+    return visit.offset;
 }
 
 /* ---- tallies ---- */
@@ -102,7 +167,10 @@ static void add_group(struct light_survey *s, uint32_t topic_uid, struct str gro
 {
     const struct topic *parent = state_topic_by_uid(s->state, topic_uid);
     if (!parent || !reader_tracker_counts_group(group) || find_tally(s, topic_uid, group) ||
-        (s->query->cuts && !cuts_find(s->query->cuts, topic_uid)))
+        (s->query->cuts && !s->query->covers_log && !cuts_find(s->query->cuts, topic_uid)))
+        return;
+    int claim = group.len > 0 ? unread_claim(s->f, s->query, group, parent) : CLAIM_NONE;
+    if (claim < 0)
         return;
     struct lite_tally *head = find_tally(s, topic_uid, STR(""));
     head = head ? head : new_tally(s, topic_uid, STR(""));
@@ -111,6 +179,7 @@ static void add_group(struct light_survey *s, uint32_t topic_uid, struct str gro
     struct lite_tally *tally = new_tally(s, topic_uid, group);
     struct lite_group_config config = lite_group_config(state_group(s->state, group));
     tally->reads_all = config.wildcard && strcmp(config.topic, parent->name) == 0;
+    tally->claim = (enum claim)claim;
     tally->next = head->next;
     head->next = tally;
 }
@@ -122,13 +191,42 @@ void light_survey_add(struct light_survey *s, const struct known_reader *r)
         return;
     }
     const struct light_queue *q = light_find(s->state, (struct light_name){0, r->id.light_queue});
+    if (s->query->owed) {
+        if (q && r->id.group.len > 0 && !light_progress(s->state, q, r->id.group).is_stored)
+            add_plain_reader(s, q, r->id.group);
+        return;
+    }
     struct unread_sum sum = {.hold = UNREAD_NOWHERE};
-    if (q)
+    int claim = unread_claim(s->f, s->query, r->id.group, NULL);
+    if (q && claim >= 0 && !is_spared(s, (enum claim)claim))
         add_queue(s, q, light_progress(s->state, q, r->id.group).offset, 0, 0, &sum);
     report(s, r->id.light_queue, r->id.group, sum);
 }
 
 /* ---- the lite topics ---- */
+
+/* Returns true, and its first unread offset, if the tally's group reads this lite topic. */
+static bool find_progress(const struct light_survey *s, const struct lite_tally *tally,
+                          const struct light_queue *q, uint64_t *offset)
+{
+    struct reader_id id = {q->topic_uid, light_name_of(q).name, str_of(tally->key.group), STR("")};
+    struct light_progress progress = light_progress(s->state, q, id.group);
+    *offset = progress.offset;
+    return tally->reads_all || progress.is_stored || state_reader(s->state, &id);
+}
+
+static uint64_t first_owed_of_lite(const struct light_survey *s, const struct light_queue *q)
+{
+    const struct lite_tally *head = find_tally(s, q->topic_uid, STR(""));
+    uint64_t first = OWED_NONE, offset;
+    for (struct lite_tally *tally = head ? head->next : NULL; tally; tally = tally->next) {
+        if (!find_progress(s, tally, q, &offset))
+            continue;
+        owed_count_light(q, offset, &tally->owed);
+        first = MIN(first, offset);
+    }
+    return first;
+}
 
 static void add_lite_topic(const struct light_survey *s, const struct light_queue *q)
 {
@@ -141,13 +239,12 @@ static void add_lite_topic(const struct light_survey *s, const struct light_queu
     bool has_reader = head->has_ordinary_reader;
     uint64_t most_lost = 0;
     for (struct lite_tally *tally = head->next; tally; tally = tally->next) {
-        struct reader_id id = {q->topic_uid, light_name_of(q).name, str_of(tally->key.group), STR("")};
-        struct light_progress progress = light_progress(s->state, q, id.group);
-        if (tally->reads_all || progress.is_stored || state_reader(s->state, &id)) {
-            uint64_t lost = add_queue(s, q, progress.offset, 0, 0, &tally->sum);
-            most_lost = MAX(most_lost, lost);
-            has_reader = true;
-        }
+        uint64_t offset;
+        if (!find_progress(s, tally, q, &offset))
+            continue;
+        uint64_t lost = is_spared(s, tally->claim) ? 0 : add_queue(s, q, offset, 0, 0, &tally->sum);
+        most_lost = MAX(most_lost, lost);
+        has_reader = true;
     }
     head->lost_by_any += most_lost;
     if (has_reader)
@@ -156,13 +253,22 @@ static void add_lite_topic(const struct light_survey *s, const struct light_queu
     head->lost_by_any += add_queue(s, q, 0, released > 0 ? 0 : s->query->expired, released, &head->sum);
 }
 
+static void add_light_queue(const struct light_survey *s, const struct light_queue *q)
+{
+    if (s->query->owed)
+        owed_add_light(s->query->owed, q,
+                       q->topic_uid == 0 ? first_owed_of_plain(s, q) : first_owed_of_lite(s, q));
+    else
+        add_lite_topic(s, q);
+}
+
 static void begin(struct light_survey *s)
 {
     s->has_begun = true;
     for (const struct light_group *g = light_groups(s->state); g; g = g->hh.next)
         if (g->topic_uid != 0)
             add_group(s, g->topic_uid, str_of(g->name));
-    s->is_affected = false;
+    s->is_affected = s->query->owed != NULL;
     for (struct lite_tally *tally = s->tallies; tally; tally = tally->hh.next) {
         if (tally->key.group[0] == '\0')
             tally->has_ordinary_reader = s->claim_topic(s->arg, tally->key.topic_uid);
@@ -177,7 +283,7 @@ bool light_survey_step(struct light_survey *s)
     uint32_t end = s->is_affected ? light_counts(s->state).buckets : 0;
     for (uint32_t i = 0; i < BUCKETS_PER_STEP && s->bucket < end; i++)
         for (const struct light_queue *q = light_bucket(s->state, s->bucket++); q; q = q->next)
-            add_lite_topic(s, q);
+            add_light_queue(s, q);
     if (s->bucket < end)
         return true;
     for (const struct lite_tally *tally = s->tallies; tally; tally = tally->hh.next) {
@@ -187,6 +293,9 @@ bool light_survey_step(struct light_survey *s)
             cut->unread = MAX(cut->unread, tally->lost_by_any);
         if (cut && (tally->key.group[0] != '\0' || tally->sum.lost > 0))
             cut_add_reader(cut, tally->key.group, tally->sum.lost);
+        if (parent && s->query->owed && !expiry_has_own_time(parent))
+            report_holder(s, parent, str_of(parent->name), str_of(tally->key.group), tally->claim,
+                          tally->owed);
         if (parent)
             report(s, str_of(parent->name), str_of(tally->key.group), tally->sum);
     }
@@ -197,6 +306,7 @@ bool light_survey_step(struct light_survey *s)
 void light_survey_release(struct light_survey *s)
 {
     HASH_FREE_ALL(s->tallies);
+    HASH_FREE_ALL(s->plain_readers);
     s->bucket = 0;
     s->has_begun = false;
 }

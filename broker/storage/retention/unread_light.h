@@ -2,7 +2,8 @@
  * unread_light.h - the part of the survey (unread.h) that covers light queues and lite topics.
  *
  * A group reads a lite topic if it has an offset or a row there, or consumes all lite topics of the parent. Its losses
- * are added up under the parent's name. A plain light queue is reported under its own. Leader; loop thread.
+ * are added up under the parent's name. A plain light queue is reported under its own. It is owed to the groups
+ * that have a row or an offset there. Leader; loop thread.
  */
 #ifndef BROKER_RETENTION_UNREAD_LIGHT_H
 #define BROKER_RETENTION_UNREAD_LIGHT_H
@@ -11,8 +12,10 @@
 #include "broker/storage/retention/unread_result.h"
 
 struct lite_tally;
+struct plain_reader;
 
 struct light_survey {
+    const struct front *f;
     const struct state *state;
     const struct unread_query *query;
     struct unread_result *result;
@@ -21,6 +24,7 @@ struct light_survey {
     void *arg;
     /* Private, and zero at first. */
     struct lite_tally *tallies;
+    struct plain_reader *plain_readers; /* a hash table */
     uint32_t bucket;
     bool has_begun;
     bool is_affected; /* The deletion may concern a lite topic that has readers. */

@@ -3,6 +3,7 @@
 #define BROKER_RETENTION_UNREAD_RESULT_H
 
 #include "broker/state/base/names.h"
+#include "broker/storage/retention/claims.h"
 #include "broker/storage/retention/cut.h"
 #include "dledger/core/types.h"
 
@@ -14,7 +15,9 @@ struct reader_name {
     char group[GROUP_NAME_MAX + 1]; /* Empty if no group reads the topic. */
 };
 
-/* The deletion to survey: the log before a position, or else cuts. */
+struct owed;
+
+/* The deletion to survey: the log before a position, cuts, or both. */
 struct unread_query {
     dl_pos_t expired;     /* Messages before it are older than fileReservedTime. */
     dl_pos_t lost_before; /* Unread messages before it are counted as losses. */
@@ -22,6 +25,12 @@ struct unread_query {
     /* The survey adds their readers, and looks at no other topic. `expired` is then UNREAD_NOWHERE if the cuts take
      * expired messages, and the other positions are 0. */
     struct cut *cuts;
+    bool covers_log;        /* The topics without a cut are looked at too, by the positions. */
+    dl_pos_t lost_from;     /* Losses of the log before it have been counted earlier. */
+    enum claim least_claim; /* A group with a weaker claim is no reader. */
+    enum claim
+        spared_claim; /* Unless it is CLAIM_NONE, light queues lose nothing for such a claim or a stronger one. */
+    struct owed *owed; /* If it is set, the survey fills it, and finds no losses. */
 };
 
 struct unread_result {
@@ -47,6 +56,9 @@ struct unread_sum {
     dl_pos_t hold; /* Its oldest message that holds the log, or UNREAD_NOWHERE. */
 };
 
+/* Returns the claim of a group that the query counts as a reader of the topic, or -1. `t` is as for claim_of. */
+int unread_claim(const struct front *f, const struct unread_query *q, struct str group,
+                 const struct topic *t);
 /* Adds a reader to the losses and the holders, as far as it belongs there. */
 void unread_add(struct unread_result *r, const struct reader_name *reader, struct unread_sum sum);
 
