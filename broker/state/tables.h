@@ -50,6 +50,14 @@ struct offset_move {
     uint64_t offset;
 };
 
+/* An operator's reset of one group on one topic. */
+struct group_reset {
+    struct str group;
+    uint32_t topic_uid;
+    Ledgermq__Command__OffsetReset *const *queues;
+    size_t count; /* 0: all the topic's lite topics are reset. */
+};
+
 /* What a table does not need is left out. */
 struct table {
     char letter;      /* first byte of its checkpoint keys */
@@ -82,6 +90,12 @@ struct table {
     void (*drop_group)(struct state *s, struct str group, bool clean_offsets);
     /* A committed offset is about to change, on a topic that has lease queues. */
     void (*move_offset)(struct state *s, const struct offset_move *move);
+    /* The group has been created or changed; `is_automatic`: it was created by its first use. */
+    void (*put_group)(struct state *s, struct str group, bool is_automatic);
+    /* An operator is resetting a group. */
+    void (*reset_group)(struct state *s, const struct group_reset *reset);
+    /* The offsets so far come from a level below LEVEL_OWED, or from an import. */
+    void (*adopt_offsets)(struct state *s);
 };
 
 /* Loaded in this order, since later records name what earlier ones made; released in the opposite order. */
@@ -120,5 +134,8 @@ void tables_replace_piece(struct state *s, const struct topic *t, uint32_t queue
 void tables_recount_topic(struct state *s, struct topic_rec *t);
 void tables_drop_group(struct state *s, struct str group, bool clean_offsets);
 void tables_move_offset(struct state *s, const struct offset_move *move);
+void tables_put_group(struct state *s, struct str group, bool is_automatic);
+void tables_reset_group(struct state *s, const struct group_reset *reset);
+void tables_adopt_offsets(struct state *s);
 
 #endif

@@ -64,3 +64,24 @@ void tables_move_offset(struct state *s, const struct offset_move *move)
         if ((*table)->move_offset)
             (*table)->move_offset(s, move);
 }
+
+void tables_put_group(struct state *s, struct str group, bool is_automatic)
+{
+    for (const struct table *const *table = s->tables; *table; table++)
+        if ((*table)->put_group)
+            (*table)->put_group(s, group, is_automatic);
+}
+
+void tables_reset_group(struct state *s, const struct group_reset *reset)
+{
+    for (const struct table *const *table = s->tables; *table; table++)
+        if ((*table)->reset_group)
+            (*table)->reset_group(s, reset);
+}
+
+void tables_adopt_offsets(struct state *s)
+{
+    for (const struct table *const *table = s->tables; *table; table++)
+        if ((*table)->adopt_offsets)
+            (*table)->adopt_offsets(s);
+}

@@ -13,7 +13,6 @@
 
 #include "broker/state/base/attempt_id.h"
 #include "broker/state/light/private.h"
-#include "broker/state/readers/claim_marks.h"
 
 typedef Ledgermq__Command__LitePop pop_command;
 typedef Ledgermq__Command__LiteTake take_command;
@@ -145,7 +144,7 @@ void light_apply_offset(struct state *s, const struct entry *e, const ProtobufCM
         g->reset_ms = put->seek->value;
         g->reset_position = e->body_pos;
         light_group_save(s, g);
-        claim_marks_on_reset(s, put->topic_uid, str_of(g->name), true);
+        tables_reset_group(s, &(struct group_reset){.group = str_of(g->name), .topic_uid = put->topic_uid});
         light_notify(s, name, str_of(g->name));
     } else {
         refuse(s, RC_INVALID_PARAMETER, "all lite topics of a parent can only be reset to a time");

@@ -7,7 +7,6 @@
 #include <sys/param.h>
 
 #include "broker/state/migration/private.h"
-#include "broker/state/readers/claim_marks.h"
 #include "common/base/log.h"
 
 #define NOTE_KEY     "note"
@@ -223,7 +222,7 @@ static void commit(struct state *s, const Ledgermq__Command__MigrationChange *ch
         m->version_floor = change->version_floor;
         m->committed_ms = change->now_ms;
         peer_groups_exempt_topics(s);
-        claim_marks_ask_for_review(s);
+        tables_adopt_offsets(s);
         enter(s, MIGRATION_COMMITTED);
     }
 }

@@ -5,7 +5,7 @@
 
 #include "broker/state/internal.h"
 #include "broker/state/light/light.h"
-#include "broker/state/readers/readers.h"
+#include "broker/state/readers/reader_action.h"
 
 #define RECORD_BYTES 17u
 
@@ -171,7 +171,7 @@ static bool has_any_offsets(struct state *s, struct str group)
 
 /* Offsets that precede a group come from an operator, an import or another broker group, so it is no experiment. The
  * clock's last tick lies before the creation, which can only end the trial sooner. */
-void claim_marks_on_group_put(struct state *s, struct str group, bool is_automatic)
+static void put_group(struct state *s, struct str group, bool is_automatic)
 {
     uint64_t now_ms = state_retention(s)->clock_ms != 0 ? state_retention(s)->clock_ms : s->clock_ms;
     if (s->level >= LEVEL_OWED && is_automatic && !has_any_offsets(s, group))
@@ -180,14 +180,18 @@ void claim_marks_on_group_put(struct state *s, struct str group, bool is_automat
         drop(s, find(s, 0, group));
 }
 
-void claim_marks_on_reset(struct state *s, uint32_t topic_uid, struct str group, bool is_set)
+/* A reset that only removes offsets is no sign that the operator wants the group. */
+static void reset_group(struct state *s, const struct group_reset *reset)
 {
-    drop(s, find(s, topic_uid, group));
-    if (is_set)
-        drop(s, find(s, 0, group));
+    bool sets_some = reset->count == 0;
+    for (size_t i = 0; i < reset->count; i++)
+        sets_some |= reset->queues[i]->offset >= 0;
+    drop(s, find(s, reset->topic_uid, reset->group));
+    if (sets_some)
+        drop(s, find(s, 0, reset->group));
 }
 
-void claim_marks_ask_for_review(struct state *s)
+static void adopt_offsets(struct state *s)
 {
     if (s->level >= LEVEL_OWED && s->cursor_count > 0)
         put(s, 0, STR(""), CLAIM_MARK_REVIEW, 0, 0);
@@ -267,6 +271,9 @@ const struct table claim_marks_table = {
     .release = release,
     .drop_topic = drop_topic,
     .drop_group = drop_group,
+    .put_group = put_group,
+    .reset_group = reset_group,
+    .adopt_offsets = adopt_offsets,
 };
 
 /* ---- reading ---- */

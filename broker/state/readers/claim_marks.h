@@ -9,8 +9,8 @@
 #ifndef BROKER_STATE_READERS_CLAIM_MARKS_H
 #define BROKER_STATE_READERS_CLAIM_MARKS_H
 
-#include "broker/state/base/record.h"
 #include "broker/state/state.h"
+#include "broker/state/tables/topic_use.h"
 #include "common/base/table.h"
 #include "proto/command.pb-c.h"
 
@@ -47,22 +47,12 @@ struct claim_mark {
     uint8_t key[];
 };
 
-/* What this replica has seen of a group that has offsets on a topic. It lies with the offsets, which every pull looks
- * up anyway, but is not replicated: it belongs to claim_tracker.c, and apply only clears `round`. */
-struct topic_use {
-    uint32_t round;   /* of the last use; 0 if there was none since the start, or since a release */
-    bool awaits_mark; /* A mark has been proposed, and may not have been applied yet. */
-    uint64_t idle_ms; /* It is not part of CLAIM_MARK_IDLE yet. */
-};
-
 /* Returns the mark, or NULL. */
 const struct claim_mark *state_claim_mark(const struct state *s, uint32_t topic_uid, struct str group);
 /* Returns true while CLAIM_MARK_REVIEW is set. */
 bool state_awaits_claim_review(const struct state *s);
 /* Begins a walk that gives a const struct claim_mark * for each mark. */
 void state_walk_claim_marks(struct state *s, struct walk *w);
-/* Returns NULL if the group has no offsets on the topic. */
-struct topic_use *state_topic_use(const struct state *s, struct str group, const struct topic *t);
 /* Returns the group's retry topic, or NULL. */
 const struct topic *state_retry_topic(const struct state *s, struct str group);
 /* Returns true if the group has something on the topic that would outlast its rows in readers.h: offsets, cursors on
@@ -70,18 +60,8 @@ const struct topic *state_retry_topic(const struct state *s, struct str group);
 bool state_has_lasting_claim(const struct state *s, struct str group, const struct topic *t);
 /* Returns true if the group has offsets, cursors on plain light queues, or a retry topic. */
 bool state_group_has_remains(struct state *s, struct str group);
-/* Returns true if the catalogue shows that a group which was created here by its first use is no trial group. */
-bool state_is_ordinary_elsewhere(const struct state *s, struct str group);
 
-/* ---- for broker/state ---- */
-
-/* Applies one change of CMD_READERS_CHANGE, whatever its action is. */
+/* For readers.c: applies one change of CMD_READERS_CHANGE, whatever its action is. */
 void claim_marks_apply(struct state *s, const Ledgermq__Command__ReaderChange *change, uint64_t seen_ms);
-/* The group has been created or changed. */
-void claim_marks_on_group_put(struct state *s, struct str group, bool is_automatic);
-/* An operator has set an offset of the group on the topic, or has removed one. */
-void claim_marks_on_reset(struct state *s, uint32_t topic_uid, struct str group, bool is_set);
-/* The level has been raised to LEVEL_OWED, or an import has been committed. */
-void claim_marks_ask_for_review(struct state *s);
 
 #endif

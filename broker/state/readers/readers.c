@@ -320,34 +320,6 @@ static void apply_changes(struct state *s, const struct entry *e, const Protobuf
     }
 }
 
-/* The queues are of one topic. */
-static void skip_for_member(struct state *s, struct known_reader *member,
-                            Ledgermq__Command__OffsetReset *const *queues, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        const Ledgermq__Command__OffsetReset *q = queues[i];
-        if (q->offset <= 0)
-            continue;
-        grow_marks(s, member, q->queue_id + 1);
-        if (q->queue_id < member->mark_count)
-            member->marks[q->queue_id] = MAX(member->marks[q->queue_id], (uint64_t)q->offset + 1);
-    }
-    renew(s, member, member->seen_ms);
-}
-
-void readers_on_reset(struct state *s, const Ledgermq__Command__OffsetsReset *reset)
-{
-    for (size_t first = 0, end = 0; s->level >= LEVEL_OWED && first < reset->n_queues; first = end) {
-        uint32_t uid = reset->queues[first]->topic_uid;
-        while (end < reset->n_queues && reset->queues[end]->topic_uid == uid)
-            end++;
-        struct known_reader *group =
-            find(s, &(struct reader_id){uid, STR(""), str_of(reset->group), STR("")});
-        for (struct known_reader *member = group ? group->members : NULL; member; member = member->next)
-            skip_for_member(s, member, reset->queues + first, end - first);
-    }
-}
-
 /* ---- the table ---- */
 
 static void drop_topic(struct state *s, struct topic_rec *t)
@@ -360,6 +332,28 @@ static void drop_group(struct state *s, struct str group, bool clean_offsets)
     (void)clean_offsets;
     if (group.len > 0)
         drop_matching(s, 0, group);
+}
+
+static void skip_for_member(struct state *s, struct known_reader *member, const struct group_reset *reset)
+{
+    for (size_t i = 0; i < reset->count; i++) {
+        const Ledgermq__Command__OffsetReset *q = reset->queues[i];
+        if (q->offset <= 0)
+            continue;
+        grow_marks(s, member, q->queue_id + 1);
+        if (q->queue_id < member->mark_count)
+            member->marks[q->queue_id] = MAX(member->marks[q->queue_id], (uint64_t)q->offset + 1);
+    }
+    renew(s, member, member->seen_ms);
+}
+
+/* A reset gives up what it skips, also for the broadcasting members that are stopped and do not hear of it. */
+static void reset_group(struct state *s, const struct group_reset *reset)
+{
+    struct reader_id id = {reset->topic_uid, STR(""), reset->group, STR("")};
+    struct known_reader *group = s->level >= LEVEL_OWED ? find(s, &id) : NULL;
+    for (struct known_reader *member = group ? group->members : NULL; member; member = member->next)
+        skip_for_member(s, member, reset);
 }
 
 static bool is_key(struct str key)
@@ -414,6 +408,7 @@ const struct table readers_table = {
     .release = release,
     .drop_topic = drop_topic,
     .drop_group = drop_group,
+    .reset_group = reset_group,
 };
 
 /* ---- reading ---- */

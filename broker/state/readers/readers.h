@@ -11,9 +11,9 @@
 #ifndef BROKER_STATE_READERS_READERS_H
 #define BROKER_STATE_READERS_READERS_H
 
+#include "broker/state/readers/reader_action.h"
 #include "broker/state/state.h"
 #include "common/base/table.h"
-#include "proto/command.pb-c.h"
 
 /* Apply enforces these, so another value needs a new level. */
 #define READER_ROWS_MAX    250000u /* Limits the rows. */
@@ -22,29 +22,6 @@
 
 #define READER_ALL_LITE_TOPICS "*" /* The light_queue of a group that pops the lite topics of a parent. */
 #define READER_KEY_MAX         (4 + TOPIC_NAME_MAX + GROUP_NAME_MAX + CLIENT_ID_MAX + 3)
-
-/* The values of ReaderChange.action in proto/command.proto. */
-enum reader_action {
-    READER_SEEN,
-    READER_DROP,
-    /* These are an operator's, and leave release marks. */
-    READER_RELEASE_TOPIC,    /* It drops the group's rows on the topic and on all its lite topics. */
-    READER_RELEASE_WILDCARD, /* The same for a group that consumes all lite topics. */
-    READER_RELEASE,          /* It drops one row. */
-    /* From LEVEL_CATALOGUE: a member has read the topic on another broker group, so all queues here are new to it. */
-    READER_INTRODUCED,
-    /* From LEVEL_OWED. This one is an operator's, has no group, and sets the topic's release mark. */
-    READER_RELEASE_KEPT,
-    /* The others change only the marks of claim_marks.h. */
-    READER_RETURNED,  /* The group has been seen, on this topic unless its uid is 0. */
-    READER_IDLE,      /* It has run without the topic for time_ms more. */
-    READER_LEFT,      /* It has left the topic, if it has been idle for time_ms. */
-    READER_BEHIND,    /* The review has found it absent, and behind the beginning of a queue. */
-    READER_INHERITED, /* It is about to be introduced by a broker group at which it is not owed. */
-    READER_REVIEWED,  /* The review is over. */
-    READER_ABSENT,    /* The new group is a trial group, if it was last seen at time_ms. */
-    READER_UNMARKED,  /* The mark on the whole group goes. */
-};
 
 struct reader_id {
     uint32_t topic_uid;     /* 0 for a plain light queue */
@@ -85,9 +62,6 @@ void state_walk_readers(struct state *s, struct walk *w);
 
 /* Returns the position before which an operator has given up the messages of a topic or lite topic, or 0. */
 dl_pos_t state_released_before(const struct state *s, uint32_t topic_uid, struct str lite_topic);
-
-/* For apply, in offsets.c: an operator's reset gives up what it skips, also for broadcasting members that are stopped. */
-void readers_on_reset(struct state *s, const Ledgermq__Command__OffsetsReset *reset);
 
 /* Returns true for dead letters and for transactions that were given up, which are kept for an operator. */
 bool topic_is_kept_for_operator(const struct topic *t);

@@ -5,7 +5,6 @@
  * The few fields that the broker acts on are read out of it.
  */
 #include "broker/state/internal.h"
-#include "broker/state/readers/claim_marks.h"
 #include "common/base/table_sparse.h"
 #include "common/json/json.h"
 #include "common/model/model.h"
@@ -106,7 +105,7 @@ void groups_put(struct state *s, const struct entry *e, const Ledgermq__Command_
         struct key key = key_named(groups_table.letter, name);
         delta_put(&s->delta, &key, text.p, text.len);
         group_changed(s, e, name);
-        claim_marks_on_group_put(s, name, put->create_only && e->kind == CMD_GROUP_PUT);
+        tables_put_group(s, name, put->create_only && e->kind == CMD_GROUP_PUT);
     }
 }
 

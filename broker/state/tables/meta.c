@@ -10,7 +10,6 @@
 #include <inttypes.h>
 
 #include "broker/state/internal.h"
-#include "broker/state/readers/claim_marks.h"
 #include "common/base/log.h"
 
 void level_set(struct state *s, uint32_t level)
@@ -83,7 +82,7 @@ static void apply_level(struct state *s, const struct entry *e, const ProtobufCM
     if (!knew_readers)
         peer_groups_exempt_topics(s);
     if (!knew_claims)
-        claim_marks_ask_for_review(s);
+        tables_adopt_offsets(s);
     meta_put(s);
 }
 

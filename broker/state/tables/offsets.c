@@ -16,9 +16,8 @@
 #include <utlist.h>
 
 #include "broker/state/internal.h"
-#include "broker/state/readers/claim_marks.h"
-#include "broker/state/readers/readers.h"
 #include "broker/state/tables/request_modes.h"
+#include "broker/state/tables/topic_use.h"
 #include "common/base/table_sparse.h"
 
 #define CURSORS_KEY_MAX (4 + GROUP_NAME_MAX)
@@ -407,6 +406,18 @@ static bool reset_check(struct state *s, const Ledgermq__Command__OffsetsReset *
     return within_limits(s, cursors, offsets);
 }
 
+/* Tells the other tables, a topic at a time. */
+static void announce_reset(struct state *s, const Ledgermq__Command__OffsetsReset *reset)
+{
+    for (size_t first = 0, end = 0; first < reset->n_queues; first = end) {
+        uint32_t uid = reset->queues[first]->topic_uid;
+        while (end < reset->n_queues && reset->queues[end]->topic_uid == uid)
+            end++;
+        tables_reset_group(
+            s, &(struct group_reset){str_of(reset->group), uid, reset->queues + first, end - first});
+    }
+}
+
 static void apply_reset(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     const Ledgermq__Command__OffsetsReset *reset = (const Ledgermq__Command__OffsetsReset *)msg;
@@ -418,12 +429,11 @@ static void apply_reset(struct state *s, const struct entry *e, const ProtobufCM
     }
     if (!reset_check(s, reset))
         return;
-    readers_on_reset(s, reset);
     s->rewinds++;
+    announce_reset(s, reset);
     for (size_t i = 0; i < reset->n_queues; i++) {
         const Ledgermq__Command__OffsetReset *q = reset->queues[i];
         struct reset_mark mark = {.entry = e->index, .offset = (uint64_t)q->offset};
-        claim_marks_on_reset(s, q->topic_uid, group, q->offset >= 0);
         if (q->offset >= 0)
             offset_put(s, topics_find_uid(s, q->topic_uid), group, q->queue_id, mark.offset, mark);
     }

@@ -6,6 +6,7 @@
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
+#include "broker/state/catalogue/trial_groups.h"
 #include "broker/state/readers/claim_marks.h"
 #include "broker/state/tables/drains.h"
 #include "broker/storage/retention/age_clock.h"
@@ -33,10 +34,11 @@ struct sighting {
 };
 
 struct claim_tracker {
-    uint32_t
-        round; /* It is first, for claim_tracker.h, and counts from 2, so that 0 is never the round before. */
+    /* It is first, for claim_tracker.h, and counts from 2, so that 0 is never the round before. */
+    uint32_t round;
     const struct front *f;
-    struct reader_tracker *reader_tracker;
+    claim_change_fn change;
+    void *arg;
     struct age_clock *clock;
     const struct agreement *agreement;
     struct timer look;
@@ -78,7 +80,7 @@ static bool has_marks(const struct front *f)
 static bool change_claim(struct claim_tracker *c, const struct topic *t, struct str group,
                          enum reader_action action, uint64_t time_ms)
 {
-    return reader_tracker_change_claim(c->reader_tracker, t ? t->uid : 0, group, action, time_ms);
+    return c->change(c->arg, t ? t->uid : 0, group, action, time_ms);
 }
 
 /* ---- uses ---- */
@@ -333,12 +335,13 @@ static void end_round(void *arg)
     pieces_start(f->pieces, &c->sweep);
 }
 
-struct claim_tracker *claim_tracker_new(const struct front *f, struct reader_tracker *reader_tracker,
-                                        struct age_clock *clock, const struct agreement *agreement)
+struct claim_tracker *claim_tracker_new(const struct front *f, struct age_clock *clock,
+                                        const struct agreement *agreement, claim_change_fn change, void *arg)
 {
     struct claim_tracker *c = mem_new(1, sizeof *c);
     *c = (struct claim_tracker){.f = f,
-                                .reader_tracker = reader_tracker,
+                                .change = change,
+                                .arg = arg,
                                 .clock = clock,
                                 .agreement = agreement,
                                 .round = 2,

@@ -12,11 +12,21 @@
 #ifndef BROKER_RETENTION_CLAIM_TRACKER_H
 #define BROKER_RETENTION_CLAIM_TRACKER_H
 
-#include "broker/state/readers/claim_marks.h"
-#include "broker/storage/retention/reader_tracker.h"
+#include "broker/pipeline/context/context.h"
+#include "broker/state/readers/reader_action.h"
+#include "broker/state/tables/topic_use.h"
 
-struct claim_tracker *claim_tracker_new(const struct front *f, struct reader_tracker *reader_tracker,
-                                        struct age_clock *clock, const struct agreement *agreement);
+#define READER_RENEWALS 16u /* A reader that stays is recorded this often within readerExpiryMs. */
+
+struct age_clock;
+struct agreement;
+
+/* Queues one of the actions on claims. Returns false if there is no room for it, or the level does not allow it. */
+typedef bool (*claim_change_fn)(void *arg, uint32_t topic_uid, struct str group, enum reader_action action,
+                                uint64_t time_ms);
+
+struct claim_tracker *claim_tracker_new(const struct front *f, struct age_clock *clock,
+                                        const struct agreement *agreement, claim_change_fn change, void *arg);
 void claim_tracker_free(struct claim_tracker *c);
 
 /* Notes the first use of a round. Only the next function calls it. */

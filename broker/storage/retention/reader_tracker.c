@@ -172,9 +172,10 @@ static void flush_soon(struct reader_tracker *t)
 }
 
 /* A claim's key has one byte more than that of the same reader's row, so that their notes do not replace each other. */
-bool reader_tracker_change_claim(struct reader_tracker *reader_tracker, uint32_t topic_uid, struct str group,
-                                 enum reader_action action, uint64_t time_ms)
+static bool change_claim(void *arg, uint32_t topic_uid, struct str group, enum reader_action action,
+                         uint64_t time_ms)
 {
+    struct reader_tracker *reader_tracker = arg;
     ENSURE(action >= READER_RETURNED);
     uint8_t key[READER_KEY_MAX + 1] = {0};
     uint32_t len = reader_key(&(struct reader_id){topic_uid, STR(""), group, STR("")}, key);
@@ -717,7 +718,7 @@ struct reader_tracker *reader_tracker_new(const struct front *f, struct age_cloc
     t->f = f;
     t->clock = clock;
     t->agreement = agreement;
-    t->claim_tracker = claim_tracker_new(f, t, clock, agreement);
+    t->claim_tracker = claim_tracker_new(f, clock, agreement, change_claim, t);
     TAILQ_INIT(&t->queue);
     t->sweep = (struct piecework){.next = sweep_piece, .drop = abandon_sweep, .arg = t};
     timer_init(&t->tick, f->loop, on_tick, t);

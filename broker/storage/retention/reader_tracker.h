@@ -18,8 +18,6 @@
 #include "broker/state/readers/readers.h"
 #include "proto/command.pb-c.h"
 
-#define READER_RENEWALS 16u /* A reader that stays is recorded this often within readerExpiryMs. */
-
 struct age_clock;
 struct agreement;
 struct pending;
@@ -70,11 +68,6 @@ bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const stru
                                struct str group, uint32_t topic_uid, struct str light_queue);
 /* Proposes the waiting readers, which have not pulled yet. Call it before a deletion of a topic or light queue. */
 void reader_tracker_before_delete(struct reader_tracker *reader_tracker);
-
-/* Queues one of the actions on claims (claim_tracker.h). Returns false if there is no room for it, or the level does
- * not allow it. */
-bool reader_tracker_change_claim(struct reader_tracker *reader_tracker, uint32_t topic_uid, struct str group,
-                                 enum reader_action action, uint64_t time_ms);
 
 /* Returns the wall-clock time at which the row expires unless its reader is seen again. */
 uint64_t reader_tracker_expiry_ms(struct reader_tracker *reader_tracker, const struct known_reader *r);

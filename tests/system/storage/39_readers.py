@@ -272,6 +272,39 @@ def a_silent_reader_expires(root):
 
 
 @long_case
+def a_claim_follows_heartbeats_that_reach_only_a_follower(root):
+    group = Group(root, 3, **STEADY | {"readerExpiryMs": 2000})
+    leader = start(group)
+    client, follower = leader.client(), next(r for r in group.replicas if r is not leader)
+    client.call(PUT_GROUP, body=json.dumps({"groupName": "g"}).encode())
+    for topic in "Pulled", "Subscribed", "Left":
+        make_topic(client, topic)
+        commit(client, "g", topic, 0)
+    await_applied(group)
+
+    def reasons(at):
+        rows = json.loads(at.call(GET_READERS, {"group": "g", "withOffsets": "true"})[1])["readers"]
+        return {row["topic"]: row["reason"] for row in rows if not row["topic"].startswith("%")}
+
+    member = follower.client()
+
+    def has_left_one_topic():
+        heartbeat(member, "c", "g", "Subscribed", "CLUSTERING")
+        code_of(client.pull, "Pulled", 0, 0, group="g")
+        found = reasons(client)
+        assert found["Pulled"] == found["Subscribed"] == "subscribed", found
+        return found["Left"] == "left"
+
+    until(has_left_one_topic, "the group has left the topic that nobody names")
+    leader.kill()
+    successor = group.wait()
+    assert reasons(successor.client())["Left"] == "left"
+    member = next(r for r in group.replicas if r not in (leader, successor)).client()
+    client = successor.client()
+    until(lambda: heartbeat(member, "c", "g", "Left", "CLUSTERING") and reasons(client)["Left"] == "subscribed", "it is back")
+
+
+@long_case
 def a_lite_group_that_keeps_up_does_not_hold_the_log(root):
     client = start(Group(root, 1, **RETAINING)).client()
     bind_lite_group(client, "lite", "Chats")
@@ -398,6 +431,7 @@ TESTS = (
     a_shrink_waits_for_a_broadcasting_consumer,
     fetched_messages_count_as_read_only_later,
     a_silent_reader_expires,
+    a_claim_follows_heartbeats_that_reach_only_a_follower,
     a_lite_group_that_keeps_up_does_not_hold_the_log,
     the_holder_may_send_before_it_commits,
     the_holder_may_send_to_the_topic_that_it_holds,

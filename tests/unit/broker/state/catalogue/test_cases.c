@@ -1,5 +1,6 @@
 /* test_cases.c - what the catalogue does with conflicts, new groups, restores and bad input, case by case. */
 #include "broker/state/catalogue/identity.h"
+#include "broker/state/catalogue/trial_groups.h"
 #include "broker/state/readers/claim_marks.h"
 #include "broker/state/tables/request_modes.h"
 #include "tests/unit/broker/state/catalogue/groups.h"

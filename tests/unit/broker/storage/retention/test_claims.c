@@ -3,6 +3,7 @@
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_client_handlers, \
         MODULE_report_handlers
 #include "broker/state/readers/claim_marks.h"
+#include "broker/storage/retention/claim_tracker.h"
 #include "broker/storage/retention/claims.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/protocol/lite.h"

@@ -1,4 +1,6 @@
 /* trial_groups.c - asks the catalogue whether a new group is an experiment on the other broker groups too. */
+#include "broker/state/catalogue/trial_groups.h"
+
 #include <sys/param.h>
 
 #include "broker/state/catalogue/table.h"
