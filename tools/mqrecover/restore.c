@@ -167,12 +167,13 @@ static int check_retention(const struct restore *r, uint64_t other_bytes, uint64
         return 0;
     }
     const char *limit = too_long ? "logMaxBytes" : "diskSpaceCleanForciblyRatio";
+    const char *spared = s->retain_unread ? " that no group is owed" : "";
     if (!r->options->force)
         return err_set(err, ERR_NO_SPACE,
-                       "the restored log would exceed %s, so the broker would delete its oldest messages. "
+                       "the restored log would exceed %s, so the broker would delete its oldest messages%s. "
                        "Raise that limit or the room on the disk, or accept the loss with --force",
-                       limit);
-    printf("Will be lost: the oldest restored messages, because the log exceeds %s.\n", limit);
+                       limit, spared);
+    printf("Will be lost: the oldest restored messages%s, because the log exceeds %s.\n", spared, limit);
     return 0;
 }
 

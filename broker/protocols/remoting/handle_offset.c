@@ -203,11 +203,11 @@ static void load_start(const struct consume_handlers *handlers, const struct req
     }
 }
 
-/* After a pull, Java 4 needs up to 30 s to move to the queue's beginning. An archive may have expired that by then. */
+/* After a pull, Java 4 needs up to 30 s to move to the queue's beginning. Retention may have moved that by then. */
 static uint64_t skip_expired(const struct request *req, const struct queue_ref *q, uint64_t offset)
 {
     const struct front *f = req->context;
-    if (offset >= q->min || !is_java_4(req->cmd) || state_archive(f->state)->head.origin == 0)
+    if (offset >= q->min || !is_java_4(req->cmd) || !state_archived_topic(state_topic(f->state, q->topic)))
         return offset;
     metric_add(&f->counters->pulls_too_late, 1);
     return q->min;

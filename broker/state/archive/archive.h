@@ -56,8 +56,9 @@ struct archived_topic {
     } *spans;
     uint64_t *mins; /* the first offset of each queue; 0 for queues beyond min_count */
     uint32_t span_count, min_count;
-    uint64_t carried_count; /* of its messages in carried objects */
-    bool is_light_parent;   /* Held rows of plain light queues may point at its messages. */
+    uint64_t carried_count;    /* of its messages in carried objects */
+    bool is_light_parent;      /* Held rows of plain light queues may point at its messages. */
+    bool continues_in_archive; /* An archive has the successors of its carried messages. */
 };
 
 const struct archive_state *state_archive(const struct state *s);

@@ -33,7 +33,7 @@ uint64_t state_rewinds(const struct state *s)
     return s->rewinds;
 }
 
-/* ---- a topic's record: carried_count u64, is_light_parent u8 ---- */
+/* ---- a topic's record: carried_count u64, is_light_parent u8, continues_in_archive u8 ---- */
 
 static struct key key_of(const struct topic_rec *t)
 {
@@ -42,10 +42,18 @@ static struct key key_of(const struct topic_rec *t)
 
 static void put_record(struct state *s, const struct topic_rec *t)
 {
-    uint8_t fields[9] = {[8] = t->archived->is_light_parent};
+    uint8_t fields[10] = {[8] = t->archived->is_light_parent, t->archived->continues_in_archive};
     put_le64(fields, t->archived->carried_count);
     struct key key = key_of(t);
     delta_put(&s->delta, &key, fields, sizeof fields);
+}
+
+void carried_topic_set_continued(struct state *s, struct topic_rec *t, bool is_continued)
+{
+    if (!state_is_carried(&t->t) || t->archived->continues_in_archive == is_continued)
+        return;
+    t->archived->continues_in_archive = is_continued;
+    put_record(s, t);
 }
 
 void carried_topic_forget(struct state *s, const struct topic_rec *t)
@@ -174,6 +182,7 @@ static int load(struct state *s, struct rd *key, struct rd *value)
         return ERR_DAMAGED;
     t->archived->carried_count = rd_le64(value);
     t->archived->is_light_parent = rd_u8(value) != 0;
+    t->archived->continues_in_archive = rd_u8(value) != 0;
     return value->bad || rd_left(value) > 0 ? ERR_DAMAGED : 0;
 }
 
@@ -181,8 +190,9 @@ static uint64_t digest(const struct state *s)
 {
     uint64_t sum = 0;
     for (const struct topic_rec *t = s->topics_by_uid; t; t = t->by_uid.next) {
-        uint64_t both = t->archived ? 2 * t->archived->carried_count + t->archived->is_light_parent : 0;
-        sum += both > 0 ? digest_u64(digest_u64(DIGEST_SEED, t->t.uid), both) : 0;
+        const struct archived_topic *a = t->archived;
+        uint64_t all = a ? 4 * a->carried_count + (a->continues_in_archive ? 2 : 0) + a->is_light_parent : 0;
+        sum += all > 0 ? digest_u64(digest_u64(DIGEST_SEED, t->t.uid), all) : 0;
     }
     return sum;
 }

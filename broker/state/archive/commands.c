@@ -39,11 +39,13 @@ static void set_shipped(struct archive_head *head, dl_index_t index, dl_term_t t
 static void forget_archived_part(struct state *s, struct topic_rec *t)
 {
     struct archived_topic *archived = t->archived;
-    if (!state_is_carried(&t->t) || (archived->span_count > 1 && archived->spans[1].from < s->kept_from)) {
+    if (!state_is_carried(&t->t) || (archived->continues_in_archive && archived->span_count > 1 &&
+                                     archived->spans[1].from < s->kept_from)) {
         archived_topic_forget(s, t);
         return;
     }
     archived->span_count = 1;
+    carried_topic_set_continued(s, t, false);
     archived_topic_put(s, t);
 }
 
@@ -235,6 +237,8 @@ static void apply_append(struct state *s, const struct entry *e, const ProtobufC
             archived_topic_append(s, t, (struct archive_span){change->from, m->series[i]}, change->bytes[i]);
         else /* It was deleted during the upload. */
             series_mark_for_purge(s, m->series[i], change->from, change->to);
+        if (t && change->bytes[i] > 0)
+            carried_topic_set_continued(s, t, true);
     }
     s->archive.head.end = change->to;
     finish_change(s, e, change, true);

@@ -9,6 +9,8 @@
 
 /* ---- carried.c ---- */
 
+/* Notes whether an archive has later messages of the topic. It does nothing unless the topic is carried. */
+void carried_topic_set_continued(struct state *s, struct topic_rec *t, bool is_continued);
 /* Removes the checkpoint's record of what only carried topics have. */
 void carried_topic_forget(struct state *s, const struct topic_rec *t);
 

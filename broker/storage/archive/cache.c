@@ -311,10 +311,16 @@ static struct entry *start_fetch(struct cache *c, const struct page_request *req
     return e;
 }
 
+/* A replica that gives its archive up has the table of its objects for a while, but no way to them. */
+static bool is_out_of_reach(const struct cache *c, const struct page_request *request)
+{
+    return archive_is_stopped(c->a) || (!c->a->vault && !object_is_carried(&request->object));
+}
+
 int page_cache_fetch(struct cache *c, const struct page_request *request, struct cache_waiter *waiter)
 {
     struct entry *e = find(c, &request->object, request->where);
-    if (archive_is_stopped(c->a))
+    if (is_out_of_reach(c, request))
         return ERR_CLOSED;
     if (needs_fetch(e))
         e = blocking_fetch(c, &request->object);
@@ -330,7 +336,7 @@ int page_cache_fetch(struct cache *c, const struct page_request *request, struct
 
 void page_cache_try_fetch(struct cache *c, const struct page_request *request)
 {
-    if (!archive_is_stopped(c->a) && c->stats.fetching < FETCHES_MAX / 2 &&
+    if (!is_out_of_reach(c, request) && c->stats.fetching < FETCHES_MAX / 2 &&
         needs_fetch(find(c, &request->object, request->where)) && !blocking_fetch(c, &request->object))
         (void)start_fetch(c, request);
 }
@@ -342,7 +348,7 @@ bool page_cache_prefetch(struct cache *c, const struct page_request *request)
         touch(e); /* It must outlast the blocks that its reader has left behind. */
         return true;
     }
-    if (archive_is_stopped(c->a) || c->stats.fetching >= SHARED_FETCHES_MAX ||
+    if (is_out_of_reach(c, request) || c->stats.fetching >= SHARED_FETCHES_MAX ||
         c->unread_bytes + request->where.len > (uint64_t)c->a->settings->cache_bytes / 2)
         return false;
     e = start_fetch(c, request);

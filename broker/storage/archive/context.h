@@ -25,8 +25,8 @@ struct archive_context {
     struct retention *retention;
     const struct archive_settings *settings;
     const char *group;
-    struct vault
-        *vault; /* It is NULL without an archive. Only `f`, `settings` and `is_stopped` are used then. */
+    /* It is NULL without an archive. Only `f`, `settings` and `is_stopped` are used then. */
+    struct vault *vault;
     bool is_stopped;
     /* Each kind of work has its own threads, so that none waits for another. They are NULL after the stop. */
     struct worker *builders, *shippers, *fetchers;

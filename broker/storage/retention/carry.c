@@ -7,6 +7,7 @@
 #include "broker/pipeline/config/settings.h"
 #include "broker/pipeline/request/propose.h"
 #include "broker/storage/retention/carried_draft.h"
+#include "broker/storage/retention/disk_space.h"
 #include "broker/storage/retention/object_index.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -21,6 +22,7 @@
 struct carrier {
     struct job job; /* first */
     const struct front *f;
+    const struct disk_space_watch *disk_space;
     deletion_step_fn done;
     void *arg;
     struct worker *worker; /* It is started when it is first needed. */
@@ -115,7 +117,7 @@ static void on_proposed(void *arg, int err, const struct dl_entry *e, const stru
     if (c->inputs.count == 0)
         c->written_at_cut = c->written;
     if (err != 0 || c->f->stopped)
-        finish(c, err);
+        finish(c, err == ERR_CLOSED ? ERR_TIMEOUT : err); /* After either, the entry is undecided. */
     else
         next_step(c);
 }
@@ -200,7 +202,7 @@ static bool may_write(struct carrier *c)
         c->without_room.begin_pos = space.look.begin_pos;
         c->without_room.bytes = 0;
     }
-    return c->written < c->allowed_until &&
+    return c->written < c->allowed_until && disk_space_allows_carrying(c->disk_space, object_limit(c)) &&
            c->without_room.bytes < (uint64_t)c->f->settings->segment_bytes / 2;
 }
 
@@ -405,10 +407,12 @@ void carrier_submit(struct carrier *c, struct job *job)
     ENSURE(worker_submit(c->worker, job) == 0);
 }
 
-struct carrier *carrier_new(const struct front *f, deletion_step_fn done, void *arg)
+struct carrier *carrier_new(const struct front *f, const struct disk_space_watch *disk_space,
+                            deletion_step_fn done, void *arg)
 {
     struct carrier *c = mem_new(1, sizeof *c);
     c->f = f;
+    c->disk_space = disk_space;
     c->done = done;
     c->arg = arg;
     c->work = (struct piecework){.next = collect_piece, .arg = c};

@@ -13,8 +13,10 @@
 #include "broker/storage/retention/deletion_order.h"
 
 struct carrier;
+struct disk_space_watch;
 
-struct carrier *carrier_new(const struct front *f, deletion_step_fn done, void *arg);
+struct carrier *carrier_new(const struct front *f, const struct disk_space_watch *disk_space,
+                            deletion_step_fn done, void *arg);
 /* Waits for the worker. */
 void carrier_stop(struct carrier *c);
 /* Node, store and workers have called back for the last time. */

@@ -50,7 +50,7 @@ struct deleter {
         dl_pos_t reported_to; /* The losses before this position have been reported. */
         uint64_t rests_until_ms;
         struct pressure pressure;
-        uint64_t credit;
+        int64_t credit;       /* It is negative after an object that was larger than the rest. */
         dl_pos_t credited_to; /* The log's end was here then, less all that was carried; 0 at first. */
     } led;
     struct reserve reserve;
@@ -138,7 +138,7 @@ static void on_carried(void *arg, int rc)
 {
     struct deleter *d = arg;
     uint64_t written = carrier_written(d->carrier) - d->written_before;
-    d->led.credit -= MIN(d->led.credit, written);
+    d->led.credit -= (int64_t)written;
     /* After a timeout the entry may still commit under the next leader, which would not count it. */
     dl_pos_t reached = rc == ERR_TIMEOUT ? d->order.before : state_log_begin(d->f->state);
     if (rc == 0 || reached > d->order.begin) {
@@ -167,7 +167,7 @@ static void delete_log(struct deleter *d)
 {
     report_log_losses(&d->unread, cause_of(d));
     d->written_before = carrier_written(d->carrier);
-    carrier_start(d->carrier, &d->order, d->led.pressure.rests ? 0 : d->led.credit);
+    carrier_start(d->carrier, &d->order, d->led.pressure.rests ? 0 : (uint64_t)MAX(d->led.credit, 0));
 }
 
 /* ---- below LEVEL_OWED ---- */
@@ -274,7 +274,7 @@ static void earn_credit(struct deleter *d, uint64_t owed_before)
     uint64_t earned = led->credited_to == 0 ? log_bytes
                                             : others_end - MIN(others_end, led->credited_to) + owed_before -
                                                   MIN(owed_before, led->pressure.owed_bytes);
-    led->credit = MIN(led->credit + CREDIT_FACTOR * earned, log_bytes);
+    led->credit = MIN(led->credit + (int64_t)(CREDIT_FACTOR * earned), (int64_t)log_bytes);
     led->credited_to = MAX(others_end, 1);
 }
 
@@ -425,7 +425,7 @@ struct deleter *deleter_new(const struct deleter_parts *parts)
     d->f = parts->f;
     d->survey = unread_new(d->f, on_surveyed, d);
     d->trimmer = trimmer_new(d->f, on_trimmed, d);
-    d->carrier = carrier_new(d->f, on_carried, d);
+    d->carrier = carrier_new(d->f, parts->disk_space, on_carried, d);
     timer_init(&d->step_timer, d->f->loop, on_step_time, d);
     timer_init(&d->plan_timer, d->f->loop, parts->plan_again, parts->arg);
     return d;

@@ -3,7 +3,9 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "broker/state/archive/archive.h"
 #include "broker/state/state.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -40,6 +42,13 @@ uint64_t disk_space_used_percent(struct dl_store *store)
     return all > 0 ? space.used * 100 / all : 0;
 }
 
+/* Copies take room until the file of their originals is removed. Returns how much that may be now. */
+static uint64_t copied_bytes(const struct disk_space_watch *w, const struct dl_space *space)
+{
+    dl_pos_t begin = state_log_begin(w->state);
+    return MIN(begin - MIN(space->look.begin_pos, begin), state_archive(w->state)->carried_bytes);
+}
+
 /* Bytes that must be available for more messages. */
 static uint64_t wanted(const struct disk_space_watch *w, const struct dl_space *space)
 {
@@ -48,7 +57,7 @@ static uint64_t wanted(const struct disk_space_watch *w, const struct dl_space *
     uint64_t enough = (uint64_t)w->settings->disk_warning_free_bytes;
     uint64_t bytes = by_level < enough ? by_level : enough;
     uint64_t needed = space->needed + disk_space_for_carrying(w);
-    return bytes > needed ? bytes : needed;
+    return MAX(bytes, needed) - MIN(copied_bytes(w, space), disk_space_for_carrying(w));
 }
 
 uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space)
@@ -63,6 +72,15 @@ uint64_t disk_space_headroom(const struct disk_space_watch *w)
     dl_store_space(w->store, &space);
     uint64_t bytes = wanted(w, &space);
     return space.available > bytes ? space.available - bytes : 0;
+}
+
+bool disk_space_allows_carrying(const struct disk_space_watch *w, uint64_t bytes)
+{
+    struct dl_space space;
+    dl_store_space(w->store, &space);
+    dl_pos_t kept = dl_store_segment_of(w->store, dl_store_first_at(w->store, state_log_begin(w->state)));
+    return kept <= space.look.begin_pos || disk_space_headroom(w) >= bytes ||
+           copied_bytes(w, &space) + bytes <= disk_space_for_carrying(w);
 }
 
 static bool is_short_now(struct disk_space_watch *w, const char **why)

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Clients get the same answers from the archive as from the log."""
+"""Clients get the same answers from the archive, and from the objects that the log carries, as from the log."""
 
 import json
 import os
@@ -10,7 +10,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import light_client
 import mqadmin
-from archives import EARLIEST, QUERY, SEEK_TIME, SEND_BACK, VIEW, Archived, bounds, make_topic, read, refused_start, write_keys
+from archives import EARLIEST, QUERY, SEEK_TIME, SEND_BACK, VIEW, Archived, Unarchived, bounds, make_topic, read, refused_start, write_keys
 from brokers import OFFSET_GET, OFFSET_PUT, PULL, RAFT_TRANSFER, SEND, messages, pull_fields, run, until
 from grpc_consumer import Consumer
 from library_client import batch_body, properties, send_fields
@@ -18,6 +18,7 @@ from selection import long_case
 
 POP, RESET, GROUP_PUT, UPDATE_CONFIG, LOCK = 200050, 222, 200, 25, 41
 GRPC_PORT, COUNT = 21105, 240
+UNLIMITED = {"logMaxBytes": 0, "enablePropertyFilter": "true"}
 
 
 def store_time(data):
@@ -74,9 +75,17 @@ def expect_same(client, positions, before):
 
 
 def the_answers_stay_the_same(root):
-    group = Archived(root, 3, logMaxBytes=0, enablePropertyFilter="true", archiveKeyFile=write_keys(f"{root}/keys", "ab" * 32))
+    compare_answers(Archived(root, 3, **UNLIMITED, archiveKeyFile=write_keys(f"{root}/keys", "ab" * 32)))
+
+
+def the_answers_stay_the_same_without_an_archive(root):
+    compare_answers(Unarchived(root, 3, **UNLIMITED))
+
+
+def compare_answers(group):
     group.start()
     positions = fill(group.client)
+    group.client.call(OFFSET_PUT, {"consumerGroup": "stopped", "topic": "T", "queueId": 0, "commitOffset": 0})
     before = answers(group.client, positions)
     assert len(list(messages(before["keys"][0]))) == 3 and len(before["tags"]) == COUNT // 2
     group.client.call(UPDATE_CONFIG, body=b"logMaxBytes=1m")
@@ -239,7 +248,8 @@ def an_archive_is_added_and_given_up(root):
     group.start()
 
 
-TESTS = (the_answers_stay_the_same, old_messages_are_popped_and_retried, a_relay_needs_little_cache,
+TESTS = (the_answers_stay_the_same, the_answers_stay_the_same_without_an_archive,
+         old_messages_are_popped_and_retried, a_relay_needs_little_cache,
          order_after_a_resize_needs_little_cache, old_messages_are_exported,
          light_queues_have_only_the_log, an_archive_is_added_and_given_up)
 

@@ -145,6 +145,15 @@ class Archived(Group):
         return done.stdout
 
 
+class Unarchived(Archived):
+    """A group with the same short log and no archive, so that the log carries what is owed."""
+
+    def __init__(self, root, count=1, **settings):
+        super().__init__(root, count, **settings)
+        for replica in self.replicas:
+            del replica.settings["archiveUrl"]
+
+
 def refused_start(replica, **settings):
     """Returns what a broker says that must not start."""
     said_before = os.path.getsize(replica.log) if os.path.exists(replica.log) else 0

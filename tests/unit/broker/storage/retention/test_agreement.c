@@ -31,6 +31,7 @@ static void begin(void)
     set("deleteWhen", text((clock_hour() + 12) % 24));
     rig.settings.clean_interval_ms = SECOND_MS;
     rig.settings.disk_clean_percent = 100;
+    rig.settings.retain_unread = false;
     rig.settings.segment_bytes = 30000;
     rig.space = (struct dl_space){.used = DISK_BYTES / 5 * 4, .available = DISK_BYTES / 5, .room = true};
     rig.space.look.used = rig.space.used;

@@ -8,15 +8,14 @@
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
         MODULE_second, MODULE_deliver
 #include "broker/pipeline/clients/forms.h"
-#include "broker/pipeline/replica/level.h"
 #include "broker/storage/retention/laggards.h"
 #include "broker/storage/retention/reader_tracker.h"
-#include "broker/storage/retention/reserve.h"
 #include "broker/storage/retention/retention.h"
 #include "proto/command.pb-c.h"
 #include "tests/unit/broker/process/rig.h"
 
 #define HOUR_MS 3600000u
+#define PERCENT (UINT64_C(1) << 32) /* of the disk */
 #define ALWAYS  "0;1;2;3;4;5;6;7;8;9;10;11;12;13;14;15;16;17;18;19;20;21;22;23"
 
 static uint64_t now_ms;
@@ -44,7 +43,7 @@ static void make_it_half_past_noon(void)
     tzset();
 }
 
-static void begin(void)
+static void begin_at(uint32_t level)
 {
     make_it_half_past_noon();
     /* These messages are from before an upgrade, so their store times count. */
@@ -55,7 +54,7 @@ static void begin(void)
     rig.settings.reserved_hours = 72;
     rig.settings.disk_clean_percent = rig.settings.disk_force_percent = 100;
     rig.settings.log_max_bytes = 0;
-    rig.space = (struct dl_space){.used = 50, .available = 50, .room = true};
+    rig.space = (struct dl_space){.used = 50 * PERCENT, .available = 50 * PERCENT, .room = true};
     rig_settle();
     rig_ask(500, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "4", "writeQueueNums", "4", "perm",
             "6");
@@ -66,9 +65,21 @@ static void begin(void)
         store(ages[i]);
     }
     store(0);
-    rig.members_level = LEVEL_NEWEST;
-    level_look(&rig.f);
-    rig_settle();
+    rig_upgrade_to(level);
+}
+
+/* What is kept for its readers is in test_carry.c. */
+static void begin(void)
+{
+    begin_at(LEVEL_NEWEST);
+    rig.settings.retain_unread = false;
+}
+
+/* Nothing can be carried at this level, so unread messages hold the log. */
+static void begin_holding(void)
+{
+    begin_at(LEVEL_OWED - 1);
+    rig.settings.retain_unread_is_given = true;
 }
 
 /* The entry is proposed and applied: from where on the log is kept. */
@@ -119,7 +130,7 @@ START_TEST(by_the_timer)
                      0);
     rig.settings.disk_clean_percent = 75;
     rig.settings.clean_interval_ms = 100;
-    rig.space = (struct dl_space){.used = used, .available = 100 - used, .room = true};
+    rig.space = (struct dl_space){.used = used * PERCENT, .available = (100 - used) * PERCENT, .room = true};
     /* The log is one byte too long. That byte goes at any hour, and shows that the leader has decided. */
     rig.settings.log_max_bytes = (int64_t)rig.log_len - 1;
     rig_settle_until(state_log_begin(rig.f.state) > 0);
@@ -383,7 +394,6 @@ END_TEST
 
 START_TEST(unread_messages_hold_the_log_until_they_are_read)
 {
-    rig.settings.retain_unread = true;
     commit("quick", "T", "0", "2");
     commit("slow", "T", "0", "0");
     commit("done", "T", "0", "5");
@@ -404,10 +414,20 @@ START_TEST(unread_messages_hold_the_log_until_they_are_read)
 }
 END_TEST
 
+START_TEST(the_default_holds_nothing_at_this_level)
+{
+    rig.settings.retain_unread_is_given = false;
+    commit("slow", "T", "0", "0");
+    ck_assert_uint_eq(cut_before(places[3]), places[3]);
+    ck_assert_str_eq(holders(), "nobody");
+    ck_assert(has_lost("T,slow,3,"));
+    ck_assert_str_eq(info("keepsOwed"), "false");
+}
+END_TEST
+
 /* The oldest unread message is first in the group's first queue, and then in a later one. */
 START_TEST(each_queue_of_a_group_holds_the_log)
 {
-    rig.settings.retain_unread = true;
     dl_pos_t in_second_queue = rig.log_len;
     rig_store_at("T", 1, now_ms);
     store(0);
@@ -423,7 +443,6 @@ END_TEST
 /* Otherwise a consumer could never get past a message on which it fails. */
 START_TEST(retries_and_dead_letters_are_accepted_while_the_log_is_held)
 {
-    rig.settings.retain_unread = true;
     commit("g", "T", "0", "2");
     cut_before(places[3]);
     ck_assert_ptr_nonnull(retention_holders(rig.m.retention, STR("Other"), &stranger, 1));
@@ -434,7 +453,6 @@ END_TEST
 
 START_TEST(unread_messages_hold_against_force)
 {
-    rig.settings.retain_unread = true;
     commit("g", "T", "0", "1");
     overfill(places[2]);
     ck_assert_uint_eq(look_often(), places[1]);
@@ -466,7 +484,6 @@ START_TEST(readers_without_offsets)
     commit("done", "T", "0", unknown_readers[_i].model ? "6" : "5");
     static const char filler[2 * MESSAGE_BYTES];
     rig_store_body("TBW102", 0, now_ms, (struct str){filler, sizeof filler});
-    rig.settings.retain_unread = true;
     cut_before(end);
     ck_assert_str_eq(holders(), unknown_readers[_i].holders);
     ck_assert_str_eq(info("unreadDeletedMessages"), "0");
@@ -482,7 +499,7 @@ END_TEST
 
 START_TEST(released_messages_go_and_later_ones_hold_the_log)
 {
-    rig.settings.retain_unread = rig.drops_readers = true;
+    rig.drops_readers = true;
     rig.settings.reserved_hours = 1000;
     rig_ask_body(1, UPDATE_AND_CREATE_SUBSCRIPTIONGROUP, STR("{groupName:\"g\"}"), NULL);
     rig_settle();
@@ -508,88 +525,6 @@ START_TEST(released_messages_go_and_later_ones_hold_the_log)
 }
 END_TEST
 
-/* ---- the reserve ---- */
-
-static struct reserve reserve;
-
-static union addr address_of(uint32_t host, uint16_t port)
-{
-    return (union addr){.v4 = {.sin_family = AF_INET, .sin_addr.s_addr = host, .sin_port = port}};
-}
-
-/* The group g, which runs on host 1, holds the topic T. */
-static void hold_at(dl_pos_t position, uint64_t at_ms)
-{
-    union addr consumer = address_of(1, 1);
-    reserve_open(&reserve, &rig.f, rig.m.disk_space, &(struct unread_holder){{"T", "g"}, position}, at_ms);
-    reserve_note_consumer(&reserve, STR("g"), &consumer);
-}
-
-static void open_reserve(uint64_t headroom_bytes)
-{
-    rig.settings.segment_bytes = 500000;
-    rig.settings.disk_warning_percent = 100;
-    rig.space.available = headroom_bytes;
-    hold_at(1, 0);
-}
-
-/* Sends messages of 1,000 bytes until one is refused, and returns their number. */
-static uint32_t flood(const char *topic, uint32_t host, uint16_t port)
-{
-    union addr sender = address_of(host, port);
-    uint32_t count = 0;
-    for (; reserve_admits(&reserve, &rig.f, str_of(topic), &sender, 1000); count++) {
-        rig.log_elsewhere += 1000;
-        rig.space.available -= 1000;
-    }
-    return count;
-}
-
-START_TEST(a_holder_that_stands_still_may_send_to_its_own_topic)
-{
-    static const struct {
-        dl_pos_t position;
-        uint64_t at_ms;
-        bool may_send;
-    } steps[] = {{1, 9999, false}, {1, 10000, true},  {1, 20000, true},  {1, 39999, false},
-                 {1, 40000, true}, {2, 41000, false}, {3, 51000, false}, {3, 61000, true}};
-    open_reserve(DISK_BYTES);
-    for (size_t i = 0; i < sizeof steps / sizeof steps[0]; i++) {
-        hold_at(steps[i].position, steps[i].at_ms);
-        ck_assert_uint_eq(flood("T", 2, 1), 0);
-        ck_assert_int_eq(flood("T", 1, 1) > 0, steps[i].may_send);
-    }
-}
-END_TEST
-
-/* With _i = 1 the disk has less room than the reserve would take. */
-START_TEST(a_producer_on_the_holders_host_cannot_take_all_room)
-{
-    uint32_t part = _i == 0 ? 1000 : 300;
-    open_reserve(_i == 0 ? DISK_BYTES : 600000);
-    ck_assert_uint_eq(flood("Other", 1, 2), part);
-    hold_at(1, 10000);
-    uint32_t total = 0;
-    for (uint16_t port = 2; port < 500; port++) {
-        uint32_t count = flood("Other", 1, port);
-        ck_assert(count > 0 || port > 20);
-        total += count;
-    }
-    ck_assert_uint_eq(total, part);
-}
-END_TEST
-
-START_TEST(hosts_that_have_gone_do_not_keep_a_new_one_out)
-{
-    open_reserve(DISK_BYTES);
-    for (uint32_t host = 2; host <= 300; host++) {
-        union addr consumer = address_of(host, 1);
-        reserve_note_consumer(&reserve, STR("g"), &consumer);
-    }
-    ck_assert_uint_gt(flood("Other", 300, 1), 0);
-}
-END_TEST
-
 /* ---- other replicas ---- */
 
 START_TEST(a_slow_replica_does_not_fill_the_disk)
@@ -598,7 +533,7 @@ START_TEST(a_slow_replica_does_not_fill_the_disk)
     ck_assert_uint_eq(look(), rig.entry_at[3]);
     ck_assert_str_eq(info("retentionBlocked"), "replica");
     ck_assert_str_eq(info("retentionBlockedBy"), "n1");
-    rig.space = (struct dl_space){.used = 88, .available = 12, .room = true};
+    rig.space = (struct dl_space){.used = 88 * PERCENT, .available = 12 * PERCENT, .room = true};
     ck_assert(begins_at(1));
 }
 END_TEST
@@ -749,26 +684,28 @@ int main(void)
     tcase_add_test(t, losses_are_counted_for_every_cause);
     tcase_add_test(t, losses_are_counted_when_the_outcome_is_unknown);
     tcase_add_test(t, series_are_bounded_and_nothing_is_left_uncounted);
-    tcase_add_test(t, unread_messages_hold_the_log_until_they_are_read);
-    tcase_add_test(t, each_queue_of_a_group_holds_the_log);
-    tcase_add_test(t, retries_and_dead_letters_are_accepted_while_the_log_is_held);
-    tcase_add_test(t, unread_messages_hold_against_force);
     tcase_add_test(t, a_slow_replica_does_not_fill_the_disk);
     tcase_add_test(t, a_replica_that_holds_no_whole_segment_is_not_reported);
     tcase_add_test(t, a_stalled_replica_is_not_waited_for);
     tcase_add_loop_test(t, losses_and_minimum_offsets_are_exact_in_cold_blocks, 0, 3);
-    tcase_add_loop_test(t, readers_without_offsets, 0, sizeof unknown_readers / sizeof unknown_readers[0]);
     tcase_add_test(t, what_another_replica_needs_stays);
     tcase_add_test(t, a_replica_that_is_away_is_not_waited_for);
     tcase_add_test(t, an_empty_replica);
     tcase_add_test(t, what_the_leader_itself_needs_stays);
     tcase_add_test(t, what_waits_is_moved_first);
     tcase_add_test(t, segments_go_after_the_checkpoint);
-    tcase_add_loop_test(t, released_messages_go_and_later_ones_hold_the_log, 0, 2);
-    tcase_add_test(t, a_holder_that_stands_still_may_send_to_its_own_topic);
-    tcase_add_loop_test(t, a_producer_on_the_holders_host_cannot_take_all_room, 0, 2);
-    tcase_add_test(t, hosts_that_have_gone_do_not_keep_a_new_one_out);
     tcase_add_test(t, hours);
+    suite_add_tcase(s, t);
+    t = tcase_create("holding");
+    tcase_add_checked_fixture(t, begin_holding, rig_end);
+    tcase_set_timeout(t, 60);
+    tcase_add_test(t, unread_messages_hold_the_log_until_they_are_read);
+    tcase_add_test(t, each_queue_of_a_group_holds_the_log);
+    tcase_add_test(t, retries_and_dead_letters_are_accepted_while_the_log_is_held);
+    tcase_add_test(t, unread_messages_hold_against_force);
+    tcase_add_loop_test(t, readers_without_offsets, 0, sizeof unknown_readers / sizeof unknown_readers[0]);
+    tcase_add_loop_test(t, released_messages_go_and_later_ones_hold_the_log, 0, 2);
+    tcase_add_test(t, the_default_holds_nothing_at_this_level);
     suite_add_tcase(s, t);
     return rig_main(s);
 }
