@@ -58,12 +58,13 @@ def scaling(root):
 
 def archive(root):
     page = Path(TOP, "docs/operate/archive.md").read_text("utf-8").replace("/mnt/shared/ledgermq", f"{root}/archive")
-    verify, retain, compact, *_ = steps_of(page)
-    with cluster_with(root, ["Audit", "Clicks"], "-r 2 -w 2"):
+    verify, compact, *_ = steps_of(page)
+    retain, = steps_of(section(Path(TOP, "docs/operate/retention.md").read_text("utf-8"), "Retention by topic"))
+    with cluster_with(root, ["Orders"], "-r 2 -w 2"):
         until(lambda: "is complete" in shell(root, verify[0], check=False), "the first backup is there")
         for step in verify, retain, compact:
             follow(root, *step)
-        assert '"writeQueueNums":2' in shell(root, "mqadmin topicRoute -t Audit").replace(" ", "")
+        assert '"writeQueueNums":2' in shell(root, "mqadmin topicRoute -t Orders").replace(" ", "")
 
 
 @long_case

@@ -104,6 +104,7 @@ def clients_and_monitoring(root):
         operator.follow((f"{reconcile.strip()} -e $(date +%s)999", verdict))
         monitoring = page("operate/monitoring.md", (SECURED_METRICS, "http://127.0.0.1:25911"))
         operator.follow(*steps_of(section(monitoring, "Set up Prometheus")))
+        operator.type("mqadmin sendMessage -t Orders -b RaftNode00 -i 0 -p kept\n" * 2)
         for name in "operate/retention.md", "clients/pop.md", "clients/lite.md", "clients/grpc.md":
             operator.follow(*steps_of(page(name)))
         operator.follow(*steps_of(section(page("operate/group-address.md", ("192.0.2.10", "127.0.0.1")), "The gRPC port")))
