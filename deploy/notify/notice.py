@@ -60,6 +60,7 @@ WORDS = {  # zh, en
     "diskFullSoon": ("磁盘即将写满", "disk will be full"),
     "unreadDeleted": ("未消费的消息已被删除", "unread messages were deleted"),
     "forcedDeletion": ("消息被提前删除", "messages were deleted early for disk space"),
+    "owedFillsDisk": ("未消费的消息即将占满磁盘", "unread messages will fill the disk"),
     "unreadHoldsLog": ("未消费的消息占满日志", "unread messages fill the log, sends are refused"),
     "retentionBlocked": ("日志无法清理", "retention is blocked"),
     "catchUpBlocked": ("副本磁盘空间不足，无法追平", "replica has no room to catch up"),
