@@ -8,6 +8,7 @@ from lib.browser import Browser, brokers, console
 
 # isort: split
 import mqadmin  # lib.browser has put its directory on the path
+from disks import Disk, may_mount
 
 
 def texts(page, selector):
@@ -57,4 +58,31 @@ def stranger(root):
             assert not page.flaws(), page.flaws()
 
 
-sys.exit(brokers.run([("doctor", doctor), ("stranger", stranger)]))
+def holders(root):
+    disk = Disk(f"{root}/disk", 40)
+    mqadmin.start_nameserver(root)
+    broker = brokers.Replica(disk.path, namesrvAddr=mqadmin.NAMESRV, cleanResourceInterval=100).start()
+    brokers.until(broker.ready, "the broker is ready")
+    client = broker.client()
+    client.put("Orders", b"first")
+    client.call(brokers.OFFSET_PUT, {"consumerGroup": "billing", "topic": "Orders", "queueId": 0, "commitOffset": 0})
+    for _ in range(340):
+        client.put("Orders", b"x" * 60000)
+    command = "mqadmin group reset billing --topic Orders --to end"
+    with Browser(console.Console(root).start()) as page:
+        for language, title, finding in (("en", "Sends stop at", "Consumer group billing"),
+                                         ("zh", "拒绝发送的上限", "消费组 billing")):
+            page.open("/cluster")
+            page.look(language=language)
+            for text in title, command:
+                page.sees(text)
+            assert not page.flaws(), page.flaws()
+            page.go("/doctor")
+            for text in finding, command:
+                page.sees(text)
+    brokers.end_processes()
+    disk.remove()
+
+
+assert may_mount(), "a disk that fills needs a mount, and this user may make none here; root may"
+sys.exit(brokers.run([("doctor", doctor), ("holders", holders), ("stranger", stranger)]))

@@ -26,7 +26,7 @@ from pathlib import Path
 import yaml
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "system", "lib"))
-from brokers import HEARTBEAT, OFFSET_PUT, PROCESSES, PROGRAM, RAFT_TRANSFER, SEND, TOP  # noqa: E402
+from brokers import HEARTBEAT, MAX_OFFSET, OFFSET_PUT, PROCESSES, PROGRAM, RAFT_TRANSFER, SEND, TOP  # noqa: E402
 from brokers import Client, Group, Refused, Replica, code_of, end_processes, frame, messages, run, until  # noqa: E402
 from certificates import Authority  # noqa: E402
 from console import Console  # noqa: E402
@@ -336,11 +336,7 @@ def log_outgrows(prom, stage):
             for _ in range(count):
                 client.put("Plain", b"x" * 100000)
 
-    def retain(value):
-        with closing(stage.wait().client()) as client:
-            client.call(UPDATE_CONFIG, body=b"retainUnreadMessages=" + value)
-
-    names = "UnreadDeleted ForcedDeletion UnreadHoldsLog RetentionBlocked CatchUpBlocked"
+    names = "UnreadDeleted ForcedDeletion RetentionBlocked CatchUpBlocked"
     away = stage.replicas[stage.wait().number - 1]
     prom.quiet(names, broker=stage.name)
     away.stop()
@@ -358,10 +354,27 @@ def log_outgrows(prom, stage):
     stage.disk.fill_to(0.86)
     prom.fire("ForcedDeletion", pour, broker=stage.name)
     stage.disk.clear()
-    retain(b"true")
-    prom.fire("UnreadHoldsLog", pour, broker=stage.name)
-    retain(b"false")
     prom.quiet(names, broker=stage.name)
+
+
+def owed_messages_fill_the_disk(prom, stage):
+    def pour():
+        with closing(stage.replicas[0].client()) as client, suppress(Refused):
+            for _ in range(10):
+                client.put("Plain", b"x" * 100000)
+
+    def commit(offset):
+        with closing(stage.replicas[0].client()) as client:
+            client.call(OFFSET_PUT, {"consumerGroup": "stopped", "topic": "Plain", "queueId": 0, "commitOffset": offset})
+
+    stage.send()
+    commit(0)
+    prom.quiet("OwedFillsDisk UnreadHoldsLog", broker=stage.name)
+    prom.fire("OwedFillsDisk", pour, broker=stage.name, group="stopped", topic="Plain")
+    prom.fire("UnreadHoldsLog", pour, broker=stage.name)
+    with closing(stage.replicas[0].client()) as client:
+        commit(client.call(MAX_OFFSET, {"topic": "Plain", "queueId": 0})[0]["offset"])
+    prom.quiet("OwedFillsDisk UnreadHoldsLog UnreadDeleted", broker=stage.name)
 
 
 def disk_stalls(prom, stage):
@@ -555,7 +568,9 @@ def alerts_and_boards(root):
     stages = {replicas_die: Stage(root, 0, "three", count=3),
               consumers_fail: Stage(root, 1, "shop", queueStuckMs=3000, queueNobodyMs=2000, queueSlowMs=2000),
               disk_fills: Stage(root, 2, "full"),
-              log_outgrows: Stage(root, 9, "outgrown", count=3, peer_port=32380, logMaxBytes="8m", cleanResourceInterval=500),
+              log_outgrows: Stage(root, 9, "outgrown", count=3, peer_port=32380, logMaxBytes="8m", cleanResourceInterval=500,
+                                  retainUnreadMessages="false"),
+              owed_messages_fill_the_disk: Stage(root, 18, "owing", peer_port=32490, cleanResourceInterval=500),
               sends_exceed_a_quota: Stage(root, 10, "limited", peer_port=32400),
               bodies_cannot_be_inflated: Stage(root, 11, "broken", peer_port=32410, grpcServerPort=GRPC_PORT),
               archive_goes_away: Stage(root, 12, "archived", peer_port=32420, archiveUrl=f"file://{root}/archive", logMaxBytes="2m",

@@ -144,7 +144,7 @@ def one_replicas_file_deletes_nothing(root):
 
 @long_case
 def every_kind_of_unread_message_is_reported_and_is_no_lag(root):
-    group = Archived(root, archiveIntervalMs=100, archiveReservedTime=1).with_settable_clock()
+    group = Archived(root, archiveIntervalMs=100, archiveReservedTime=1, retainUnreadMessages="false").with_settable_clock()
     group.start()
     make_topic(group.client, "%DLQ%g")
     for topic in "committed", "pulled", "%DLQ%g", "nobody":
@@ -275,11 +275,11 @@ def small_objects_are_merged(root):
     assert [group.client.read_all("T", queue) for queue in (0, 1)] == [[b"%d" % i for i in range(q, 20, 2)] for q in (0, 1)]
 
 
-def the_attributes_need_an_archive(root):
+def only_compaction_needs_an_archive(root):
     client = Group(root, 1).start().client()
-    for attribute in "+reserve.time=1", "+cleanup.policy=COMPACTION":
-        refused = refusal(make_topic, client, "T", attribute)
-        assert refused.code == INVALID and "archiveUrl" in refused.remark, refused
+    refused = refusal(make_topic, client, "T", "+cleanup.policy=COMPACTION")
+    assert refused.code == INVALID and "archiveUrl" in refused.remark, refused
+    make_topic(client, "T", "+reserve.time=1")
     for value in "0", "-2", "1w", "m", "1.5":
         assert "number of hours" in refusal(make_topic, client, "T", f"+reserve.time={value}").remark
 
@@ -288,7 +288,7 @@ TESTS = (adding_an_archive_keeps_what_the_log_kept,
          each_topic_has_its_time, a_wrong_clock_neither_deletes_nor_keeps, one_replicas_file_deletes_nothing,
          every_kind_of_unread_message_is_reported_and_is_no_lag, a_restore_does_not_expire_what_it_brings_back,
          expiry_passes_an_unreadable_object_and_heeds_a_new_retention, a_deleted_topic_leaves_the_store,
-         an_idle_group_deletes_too, orphans_are_collected, small_objects_are_merged, the_attributes_need_an_archive,
+         an_idle_group_deletes_too, orphans_are_collected, small_objects_are_merged, only_compaction_needs_an_archive,
          a_restore_of_an_older_level_has_its_grace_too, a_busy_archive_does_not_put_off_the_first_tick)
 
 if __name__ == "__main__":

@@ -161,10 +161,10 @@ def users_change_their_own_accounts(root):
 
 def a_refusal_is_not_shared_and_a_preview_needs_rights(root):
     os.mkdir(root + "/archive")
-    cluster = closed(root, of={"a": {"archiveUrl": f"file://{root}/archive"}})
+    cluster = closed(root, of={"a": {"archiveUrl": f"file://{root}/archive"}, "b": {"levelMax": 20}})
     add_user("ann", where=only(cluster, "b"))
     assert "exists already" in change(f"createUser -u ann -p {NEW} -t Super", want=1)
-    change("updateTopic -t T -p 4 -a +reserve.time=forever", want=1)  # Only a has an archive.
+    change("updateTopic -t T -p 4 -a +reserve.time=forever", want=1)  # At its level, b would need an archive.
     add_user("maker")
     assert admitted(cluster, "b", ["ann"]) == ["ann"]
     assert [cluster.config(name)["perm"] for name in "ab"] == [4, 6]

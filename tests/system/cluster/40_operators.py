@@ -191,7 +191,7 @@ def a_disabled_user_is_named_and_repaired(root):
 
 def a_group_without_the_catalogue_is_a_note(root):
     Cluster(root, of={"b": {"levelMax": 17}})
-    assert findings() == {("noCatalogue", "b")}
+    assert findings() == {("noCatalogue", "b"), ("oldRetention", "b")}
     assert "feature level" in admin("equalizeGroups", "--from", "b", want=1)
 
 
@@ -237,6 +237,15 @@ def a_shorter_retention_is_counted_first(root):
     assert equalize(*topics) == stays and ("stays", "Retention", "archive") in equalize()
 
 
+def a_retention_is_copied_to_a_group_without_an_archive(root):
+    cluster = joined(Cluster(root, "ab"))
+    ordinary(cluster, "T", "a", attributes="+reserve.time=90d")
+    ordinary(cluster, "T", "b", attributes="+reserve.time=1d")
+    until(lambda: equalize() == {("changes", "Topic:T", "attribute:reserve.time")}, "the difference is known")
+    equalize("--yes")
+    until(lambda: cluster.config("b", "T")["attributes"] == {"reserve.time": "90d"}, "b has it")
+
+
 def a_new_group_keeps_messages_as_long_as_the_others(root):
     cluster = joined(Cluster(root, "abc", running="ab"))
 
@@ -249,16 +258,17 @@ def a_new_group_keeps_messages_as_long_as_the_others(root):
         return admin("updateBrokerConfig", *where, "-k", key, "-v", value)
 
     configure(("-c", "DefaultCluster"), "fileReservedTime", "90d")
-    configure(("-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}"), "retainUnreadMessages", "true")
+    configure(("-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}"), "retainUnreadMessages", "false")
     cluster.groups["c"].replicas[0].start()
     cluster.wait()
     joined(cluster, "abc")
-    until(lambda: retention("c") == ("2160", "false"), "the new group has the retention of the cluster")
-    assert findings() == {("groupsDiffer", "Retention retainUnreadMessages a: true; b, c: false")}
-    assert "--discard gives them up" in admin("equalizeGroups", "--from", "b", "--yes", want=1)
-    assert retention("a") == ("2160", "true")
-    assert equalize("--yes", "--names", "Retention") == {("changes", "Retention", "retainUnreadMessages")}
-    assert retention("c") == ("2160", "true") and findings() == set()
+    until(lambda: retention("c") == ("2160", "true"), "the new group has the retention of the cluster")
+    assert findings() == {("groupsDiffer", "Retention retainUnreadMessages a: false; b, c: true")}
+    assert "--discard gives them up" in admin("equalizeGroups", "--from", "a", "--yes", want=1)
+    assert retention("b") == ("2160", "true")
+    plan = tool("equalizeGroups", "--from", "b", "--yes", "--names", "Retention")[1]
+    assert [(c["effect"], c["brokerName"], c["setting"]) for c in plan["changes"]] == [("changes", "a", "retainUnreadMessages")]
+    assert retention("a") == ("2160", "true") and findings() == set()
 
     def warns(value, key="fileReservedTime"):
         words = "updateBrokerConfig", "-b", f"127.0.0.1:{cluster.groups['a'].replicas[0].port}", "-k", key
@@ -280,7 +290,7 @@ TESTS = (a_new_group_keeps_messages_as_long_as_the_others, differences_are_named
          a_consumer_group_that_a_member_lacks_is_named_and_copied, many_differences_come_in_pages,
          accounts_are_shown_only_to_super_users,
          a_disabled_user_is_named_and_repaired, a_group_without_the_catalogue_is_a_note, useless_nameservers_are_named,
-         a_shorter_retention_is_counted_first)
+         a_shorter_retention_is_counted_first, a_retention_is_copied_to_a_group_without_an_archive)
 
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in TESTS]))

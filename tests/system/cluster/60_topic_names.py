@@ -54,8 +54,7 @@ def a_merged_record_creates_no_second_topic(root):
 
 
 def a_topic_brings_its_attributes_to_another_group(root):
-    os.mkdir(root + "/archive")
-    cluster = Cluster(root, of={"a": {"archiveUrl": f"file://{root}/archive"}})
+    cluster = Cluster(root)
     attributes = "+deduplicate=true,+trace=true,+reserve.time=9d"
     for topic in "sent", "put", "listed":
         ordinary(cluster, topic, "a", attributes=attributes)
@@ -67,9 +66,9 @@ def a_topic_brings_its_attributes_to_another_group(root):
     b.call(PUT_TOPICS, {}, topic_list("listed"))
     cluster.update("b", {}, cluster.total, cluster.epoch)
     for topic in "sent", "listed", "T":
-        assert cluster.config("b", topic)["attributes"] == {"deduplicate": "true", "trace": "true"}, "b has no archive"
+        assert cluster.config("b", topic)["attributes"] == {"deduplicate": "true", "trace": "true", "reserve.time": "9d"}
     ordinary(cluster, "put", "b", attributes="-trace")
-    assert cluster.config("b", "put")["attributes"] == {"deduplicate": "true"}
+    assert cluster.config("b", "put")["attributes"] == {"deduplicate": "true", "reserve.time": "9d"}
     for topic in "ordered", "fifo":
         assert "would move its keys" in refusal(b.put, topic, b"never").remark, topic
 

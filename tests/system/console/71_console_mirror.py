@@ -326,7 +326,8 @@ def size_of_a_quiet_topic(root):
 
 def expired(root):
     """The log has forgotten the first three messages of two queues. The group's only offset points at one of them."""
-    client, = start_alone(root, ["broker-s"], logMaxBytes="2m", cleanResourceInterval=100, checkpointMs=50, queueStuckMs=200)
+    client, = start_alone(root, ["broker-s"], logMaxBytes="2m", cleanResourceInterval=100, checkpointMs=50, queueStuckMs=200,
+                          retainUnreadMessages="false")
     for queue in (0, 1) * 3:
         client.put("T", b"x", queue)
     commit(client, "late", 1)

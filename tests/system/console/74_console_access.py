@@ -143,15 +143,16 @@ def groups_kinds_and_retention(root):
     change(api, "createTopic", topic="Archived", broker="a")
     shows("Archived", [], 720, "archive")
     for topic, broker, attributes in (("Latest", "a", {"cleanup.policy": "COMPACTION"}), ("Audit", "a", {"reserve.time": "90d"}),
-                                      ("Chats", "b", {"message.type": "LITE"})):
+                                      ("Chats", "b", {"message.type": "LITE"}), ("Clicks", "b", {"reserve.time": "2h"})):
         change(api, "createTopic", topic=topic, broker=broker, settings={"attributes": attributes})
     admin("updateStaticTopic", "-c", "C", "-t", "Static", "-qn", "2")
     shows("Latest", ["compacted"], None, "topic")
     shows("Audit", [], 90 * 24, "topic")
+    shows("Clicks", [], 2, "topic")
     shows("Static", ["static"], 72, "log", differs=True)
     admin("updateBrokerConfig", "-c", "C", "-k", "fileReservedTime", "-v", "100")
     shows("Chats", ["lite"], 100, "log")
-    for traits, names in ("none", {"Archived", "Audit"}), ("static,compacted", {"Static", "Latest"}):
+    for traits, names in ("none", {"Archived", "Audit", "Clicks"}), ("static,compacted", {"Static", "Latest"}):
         assert {row["name"] for row in api.get("/topics", trait=traits)["rows"]} == names
 
 

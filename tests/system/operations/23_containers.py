@@ -51,12 +51,13 @@ def the_host_name_gives_the_id(_):
 
 
 def only_buffers_follow_the_limit(root):
-    broker = {"proposalsMaxBytes", "parkMaxBytes", "readsMaxBytes", "connectionsMaxBytes"}
+    broker = {"proposalsMaxBytes", "parkMaxBytes", "readsMaxBytes", "connectionsMaxBytes", "archiveCacheBytes",
+              "archiveObjectBytes"}
     for program, mib, keys in (("mqbroker", 256, broker), ("mqnamesrv", 64, {"connectionsMaxBytes"}),
                                ("mqspool", 128, {"connectionsMaxBytes"}),
                                ("mqconsole", 64, {"mirrorMaxBytes", "historyMaxBytes"})):
         free, small = printed(limited(root), program)[0], printed(limited(root, mib), program)[0]
-        assert {key for key in free if free[key] != small[key]} == keys, program
+        assert {key for key in free if free[key] != small[key]} == keys, (program, free.items() ^ small.items())
         assert sum(int(small[key]) for key in keys) < mib * MIB / 2
         assert printed(limited(root, 64 * 1024), program)[0] == free
         assert printed(limited(root, mib), program, *(f"{key}={free[key]}" for key in keys))[0] == free

@@ -51,7 +51,7 @@ def a_group_loses_one_replica_after_the_other(root):
 
 
 def unread_messages_are_deleted(root):
-    leader = mqadmin.start(root, logMaxBytes="2m", cleanResourceInterval=100).wait()
+    leader = mqadmin.start(root, logMaxBytes="2m", cleanResourceInterval=100, retainUnreadMessages="false").wait()
     api = console.Console(root).start().login()
     client = leader.client()
     client.put("T", b"read")

@@ -126,7 +126,7 @@ def wrong_input_changes_nothing(root):
                         ("topic delete T", "no broker has"), ("group delete G", "no broker has"),
                         ("group describe G", "no broker has"), ("topic alter T", "no setting"),
                         ("topic create T --queues 0", "--queues"), ("topic create T --retention 6M", "--retention 6M"),
-                        ("topic create T --retention ''", "--retention"), ("topic create T --retention 9d", "archive"),
+                        ("topic create T --retention ''", "--retention"), ("topic create T --compacted", "archive"),
                         ("topic create T --type lifo", "FIFO"), ("topic create T --access rw", "read-write"),
                         ("topic create T -a trace", "key=value"), ("topic create T -a trace=", "key=value"),
                         ("topic create T -T fifo -a message.type=DELAY", "twice"), ("topic create 'a b'", "name"),

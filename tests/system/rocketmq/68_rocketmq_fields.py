@@ -76,8 +76,7 @@ def attributes_are_checked(root):
     wrong += " cleanup.policy=x queue.type=batchcq queue.type=x reserve.time=x lite.topic.expiration=-2"
     for attribute in [*wrong.split(), "deduplicate=yes"]:
         refused(INVALID, attribute, client.call, PUT_TOPIC, {"topic": "T", "attributes": "+" + attribute})
-    for attribute in "+cleanup.policy=COMPACTION", "+reserve.time=72":
-        refused(INVALID, "needs an archive", client.call, PUT_TOPIC, {"topic": "T", "attributes": attribute})
+    refused(INVALID, "needs an archive", client.call, PUT_TOPIC, {"topic": "T", "attributes": "+cleanup.policy=COMPACTION"})
     assert "T" not in table(client, TOPICS, "topicConfigTable")
     for kind in "UNSPECIFIED", "NORMAL", "FIFO", "DELAY", "TRANSACTION", "MIXED", "PRIORITY", "LITE":
         client.call(PUT_TOPIC, {"topic": "T", "attributes": "+message.type=" + kind})

@@ -116,29 +116,33 @@ def pour_until(client, condition, what):
 
 def reports_of_retention_are_text(root):
     small = {"logMaxBytes": "2m", "cleanResourceInterval": 100, "checkpointMs": 50, "logFormat": "json"}
-    replica = single(root, **small, retainUnreadMessages="true")
-    client = replica.client()
-    send(client, "iot", b"unread", ODD_QUEUE)
-    commit(client, "readers", "iot", 1)
-    client.pull(ODD_QUEUE, 0, 0, group=ODD_GROUP)
-    labels = f"topic={json.dumps(ODD_QUEUE, ensure_ascii=False)},group={json.dumps(ODD_GROUP, ensure_ascii=False)}}}"
+    replica = single(root, **small, retainUnreadMessages="false")
+    labels = f"topic={json.dumps(ODD_QUEUE, ensure_ascii=False)},group={json.dumps(ODD_GROUP, ensure_ascii=False)}"
+    logged = *(name.replace("=", "\\u003d").replace(";", "\\u003b") for name in (ODD_QUEUE, ODD_GROUP)), "1"
 
-    def holders():
-        return json.loads(client.call(RUNTIME_INFO)[1])["table"]["retentionBlockedBy"]
+    def leave_unread(number):
+        client = replica.client()
+        send(client, "iot", b"unread", ODD_QUEUE)
+        commit(client, "readers", "iot", number)
+        client.pull(ODD_QUEUE, 0, bounds(client, ODD_QUEUE)[0], group=ODD_GROUP)
+        return client
 
-    pour_until(client, lambda: f"group {ODD_GROUP} on topic {ODD_QUEUE}" in holders(), "the reader holds the log")
-    replica.stop()
-    replica.settings["retainUnreadMessages"] = "false"
-    until(replica.start().ready, "the broker is ready")
-    client = replica.client()
-    pour_until(client, lambda: f"{labels} 1\n" in replica.get("/metrics")[1] and "u003d" in Path(replica.log).read_text(),
+    def listed(key):
+        return [row.split(",") for row in json.loads(client.call(RUNTIME_INFO)[1])["table"][key].split(";") if row]
+
+    client = leave_unread(1)
+    pour_until(client, lambda: f"{labels}}} 1\n" in replica.get("/metrics")[1] and "u003d" in Path(replica.log).read_text(),
                "the loss is reported")
     lines = [json.loads(line) for line in Path(replica.log).read_text().splitlines()]
     losses = [line["fields"] for line in lines if line["message"] == "deleting unread messages"]
-    logged = *(name.replace("=", "\\u003d").replace(";", "\\u003b") for name in (ODD_QUEUE, ODD_GROUP)), "1"
     assert logged in [(loss["topic"], loss["group"], loss["messages"]) for loss in losses], losses
-    listed = json.loads(client.call(RUNTIME_INFO)[1])["table"]["unreadDeleted"]
-    assert logged in [tuple(loss.split(",")[:3]) for loss in listed.split(";")], listed
+    assert logged in [tuple(loss[:3]) for loss in listed("unreadDeleted")], listed("unreadDeleted")
+    replica.stop()
+    del replica.settings["retainUnreadMessages"]
+    until(replica.start().ready, "the broker is ready")
+    client = leave_unread(2)
+    until(lambda: logged in [(topic, group, count) for _, group, topic, count, _ in listed("owedHolders")], "it is owed")
+    assert f'{labels},kind="group"}} 1\n' in replica.get("/metrics")[1]
 
 
 @long_case

@@ -219,7 +219,7 @@ def a_consumer_that_went_back_finishes_the_earlier_pieces_again(root):
 
 @long_case
 def a_sealed_piece_leaves_its_chain_with_its_last_message(root):
-    cluster = Cluster(root, logMaxBytes="8m", cleanResourceInterval=100)
+    cluster = Cluster(root, logMaxBytes="8m", cleanResourceInterval=100, retainUnreadMessages="false")
     cluster.create("a")
     ordinary(cluster, "filler", "a")
     a = cluster.at("a")

@@ -68,6 +68,16 @@ def a_queue_moves_only_to_where_it_is_kept(root):
     assert kept(a) == 0, "a piece that has left its chain does not count"
 
 
+def a_retention_moves_without_an_archive(root):
+    cluster = Cluster(root, "abc")
+    cluster.create("ab")
+    ordinary(cluster, "T", "a", attributes="+reserve.time=forever")
+    assert "shorter reserve.time" in admin("remappingStaticTopic", "-t", "T", "-b", "b", want=1)
+    assert "reserve.time" in refusal(cluster.move, 0, "a", "b").remark, "RocketMQ's tool is refused too"
+    admin("remappingStaticTopic", "-t", "T", "-b", "b,c")
+    assert owners(cluster) == "cb" and cluster.config("c", "T")["attributes"]["reserve.time"] == "forever"
+
+
 def a_retirement_waits_for_the_readers_that_retention_knows(root):
     """The tools take these names for built-in ones, but clients can consume under them."""
     cluster = Cluster(root)
@@ -83,7 +93,7 @@ def a_retirement_waits_for_the_readers_that_retention_knows(root):
     assert waits("b") == {}
 
 
-TESTS = (a_retirement_stops_at_kept_messages, a_queue_moves_only_to_where_it_is_kept,
+TESTS = (a_retirement_stops_at_kept_messages, a_queue_moves_only_to_where_it_is_kept, a_retention_moves_without_an_archive,
          a_retirement_waits_for_the_readers_that_retention_knows)
 
 if __name__ == "__main__":

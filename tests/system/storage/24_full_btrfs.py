@@ -83,7 +83,7 @@ def segments_of_an_earlier_release_are_not_reused(root):
         replica.start()
         until(replica.ready, "it serves")
         client = replica.client()
-        until(lambda: client.put("T", os.urandom(200000)) and not copied_files(), "the old files are gone")
+        until(lambda: client.put("U", os.urandom(200000)) and not copied_files(), "the old files are gone")
 
 
 def relay(listener, port, before_request):

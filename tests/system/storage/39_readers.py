@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Retention knows the readers that commit no offsets: it waits for them, reports their losses, and lets them go."""
+"""Retention knows the readers that commit no offsets: it keeps their messages, reports their losses, and lets them go."""
 
 import json
 import os
-import socket
 import sys
 from pathlib import Path
 
@@ -16,7 +15,6 @@ from brokers import (
     PULL,
     RUNTIME_INFO,
     STEADY,
-    WAIT_S,
     Group,
     Replica,
     code_of,
@@ -32,7 +30,7 @@ PUT_TOPIC, MIN_OFFSET, PUT_GROUP, DELETE_GROUP, DELETE_TOPIC, POP_LITE, SUBSCRIB
 GET_READERS, RELEASE_READER, NOTIFICATION, RESIZE_PLAN = 30072, 30073, 200054, 30022
 FULL, NOTHING_NEW, MOVED, NO_LITE_MESSAGE = 14, 19, 21, 210
 SMALL_LOG = {"logMaxBytes": "2m", "cleanResourceInterval": 100, "checkpointMs": 50, "readerConfirmMs": 100}
-RETAINING = SMALL_LOG | {"retainUnreadMessages": "true"}
+HOLDING = SMALL_LOG | {"levelMax": 20, "retainUnreadMessages": "true"}  # Nothing is carried, so a reader holds the log.
 GRPC_PORT = 19390
 
 
@@ -70,6 +68,13 @@ def holders(client):
     return json.loads(client.call(RUNTIME_INFO)[1])["table"]["retentionBlockedBy"]
 
 
+def owed(client):
+    """Returns the number of messages for each group and topic."""
+    table = json.loads(client.call(RUNTIME_INFO)[1])["table"]
+    rows = [row.split(",") for row in table["owedHolders"].split(";") if row]
+    return {(group, topic): int(count) for _, group, topic, count, _ in rows if topic != "Fill"}
+
+
 def first_offset(client, topic):
     return int(client.call(MIN_OFFSET, {"topic": topic, "queueId": 0})[0]["offset"])
 
@@ -87,6 +92,12 @@ def await_deleted(client, topic, offset=1):
         return first_offset(client, topic) >= offset
 
     until(is_deleted, f"the messages of {topic} are deleted")
+
+
+def turn_log_over(client):
+    """Deletes all of the present log, and no send is refused meanwhile."""
+    last = client.put("Fill", b"x")
+    until(lambda: put_read(client, "Fill", b"x" * 100000) or first_offset(client, "Fill") > last, "the log is turned over")
 
 
 def start(group):
@@ -145,8 +156,8 @@ def with_grpc(group):
 
 
 @long_case
-def every_kind_holds_the_log_after_a_restart_of_the_group(root):
-    group = with_grpc(Group(root, 3, **STEADY | RETAINING))
+def every_kind_is_owed_after_a_restart_of_the_group(root):
+    group = with_grpc(Group(root, 3, **STEADY | SMALL_LOG))
     leader = start(group)
     kinds = come_and_go(group, next(r for r in group.replicas if r is not leader))
     for replica in group.replicas:
@@ -155,19 +166,20 @@ def every_kind_holds_the_log_after_a_restart_of_the_group(root):
     client = leader.client()
     for _, topic, _, properties in kinds:
         put_read(client, topic, b"unread", properties)
-    until(lambda: pour(client), "sends are refused")
+    turn_log_over(client)
     leader.kill()
     client = group.wait().client()
+    turn_log_over(client)
+    assert owed(client) == {(name, reported): 1 for name, _, reported, _ in kinds}, owed(client)
     for name, topic, reported, _ in kinds:
-        until(lambda: holders(client).startswith(f"group {name} on topic {reported}"), f"{name} is the oldest holder")  # noqa: B023 - used at once
-        assert first_offset(client, topic) == 0
+        assert first_offset(client, topic) == 0, topic
         client.call(RELEASE_READER, {"group": name, "topic": reported})
-    await_deleted(client, "Rooms")
+        await_deleted(client, topic)
     assert readers(client) == []
 
 
 def losses_of_every_kind_are_logged_and_counted(root):
-    group = with_grpc(Group(root, 1, **SMALL_LOG))
+    group = with_grpc(Group(root, 1, retainUnreadMessages="false", **SMALL_LOG))
     broker = start(group)
     kinds = come_and_go(group, broker)
     client = broker.client()
@@ -186,7 +198,7 @@ def losses_of_every_kind_are_logged_and_counted(root):
 
 @long_case
 def a_broadcasting_consumer_holds_only_what_it_has_not_read(root):
-    group = Group(root, 3, **STEADY | RETAINING)
+    group = Group(root, 3, **STEADY | SMALL_LOG)
     leader = start(group)
     client, follower = leader.client(), next(r for r in group.replicas if r is not leader)
     make_topic(client, "T")
@@ -201,8 +213,8 @@ def a_broadcasting_consumer_holds_only_what_it_has_not_read(root):
         client.put("T", body)
     until(lambda: unread_after_pull(slow, 1) == {"quick": 3, "slow": 2}, "the first offset counts")
     until(lambda: unread_after_pull(quick, 3) == {"quick": 0, "slow": 2}, "quick has read all")
-    until(lambda: pour(client), "sends are refused")
-    assert holders(client) == "group cast on topic T"
+    turn_log_over(client)
+    assert first_offset(client, "T") == 1 and owed(client) == {("cast", "T"): 2}, owed(client)
     until(lambda: unread_after_pull(slow, 3) == {"quick": 0, "slow": 0}, "slow has caught up")
     await_deleted(client, "T", 3)
 
@@ -254,7 +266,7 @@ def fetched_messages_count_as_read_only_later(root):
 
 
 def a_silent_reader_expires(root):
-    broker = start(Group(root, 1, readerExpiryMs=1000, **RETAINING))
+    broker = start(Group(root, 1, readerExpiryMs=1000, **SMALL_LOG))
     client = broker.client()
     make_topic(client, "T")
     heartbeat(broker.client(), "gone", "gone", "T").close()
@@ -305,8 +317,21 @@ def a_claim_follows_heartbeats_that_reach_only_a_follower(root):
 
 
 @long_case
+def a_lite_group_is_owed_only_what_it_subscribes_to(root):
+    client = start(Group(root, 1, **SMALL_LOG)).client()
+    bind_lite_group(client, "lite", "Chats")
+    change_subscription(client, "PARTIAL_ADD", "lite", "Chats", "a")
+    for name in "nobody", "a", "nobody":
+        client.put("Chats", b"x", properties=f"__LITE_TOPIC\x01{name}\x02")
+    turn_log_over(client)
+    assert first_offset(client, "Chats") == 1 and owed(client) == {("lite", "Chats"): 1}, owed(client)
+    client.call(OFFSET_PUT, {"consumerGroup": "lite", "topic": "Chats", "queueId": 0, "commitOffset": 1, "liteTopic": "a"})
+    await_deleted(client, "Chats", 3)
+
+
+@long_case
 def a_lite_group_that_keeps_up_does_not_hold_the_log(root):
-    client = start(Group(root, 1, **RETAINING)).client()
+    client = start(Group(root, 1, **HOLDING)).client()
     bind_lite_group(client, "lite", "Chats")
     change_subscription(client, "PARTIAL_ADD", "lite", "Chats", "a")
     for name in "a", "nobody":
@@ -320,26 +345,8 @@ def a_lite_group_that_keeps_up_does_not_hold_the_log(root):
 
 
 @long_case
-def the_holder_may_send_before_it_commits(root):
-    """It runs on another host than the producers, and is known only by its commits."""
-    broker = start(Group(root, 1, **RETAINING | {"readerConfirmMs": 3600000}))
-    client, worker = broker.client(), broker.client()
-    worker.sock.close()
-    worker.sock = socket.create_connection(("127.0.0.1", broker.port), WAIT_S, source_address=("127.0.0.2", 0))
-    client.put("In", b"work")
-    commit(worker, "worker", "In", 0)
-    until(lambda: pour(client), "sends are refused")
-    commit(worker, "worker", "In", 0)
-    assert code_of(worker.put, "In", b"x") == code_of(client.put, "Out", b"x") == FULL
-    results = [code_of(put_read, worker, "Out", b"x" * 100000) for _ in range(25)]
-    assert results[:20] == [0] * 20 and results[-1] == FULL, results  # The reserve is two segments of 1 MiB.
-    commit(worker, "worker", "In", 1)
-    await_deleted(client, "In")
-
-
-@long_case
 def the_holder_may_send_to_the_topic_that_it_holds(root):
-    broker = start(Group(root, 1, **RETAINING))
+    broker = start(Group(root, 1, **HOLDING))
     client, worker = broker.client(), heartbeat(broker.client(), "w", "worker", "In", "CLUSTERING")
     client.put("In", b"work")
     until(lambda: pour(client), "a producer on the same host has used up its room")
@@ -348,7 +355,7 @@ def the_holder_may_send_to_the_topic_that_it_holds(root):
 
 @long_case
 def releasing_a_lite_group_gives_up_only_what_it_reads(root):
-    client = start(Group(root, 1, **RETAINING | {"logMaxBytes": "3m"})).client()
+    client = start(Group(root, 1, **HOLDING | {"logMaxBytes": "3m"})).client()
     bind_lite_group(client, "wild", "Rooms", **{"+lite.sub.wildcard": "true"})
     pop = {"clientId": "c", "consumerGroup": "wild", "topic": "Rooms", "maxMsgNum": 1, "invisibleTime": 1000}
     assert code_of(client.call, POP_LITE, pop) == NO_LITE_MESSAGE
@@ -425,15 +432,15 @@ def lite_groups_have_a_lag(root):
 
 TESTS = (
     lite_groups_have_a_lag,
-    every_kind_holds_the_log_after_a_restart_of_the_group,
+    every_kind_is_owed_after_a_restart_of_the_group,
     losses_of_every_kind_are_logged_and_counted,
     a_broadcasting_consumer_holds_only_what_it_has_not_read,
     a_shrink_waits_for_a_broadcasting_consumer,
     fetched_messages_count_as_read_only_later,
     a_silent_reader_expires,
     a_claim_follows_heartbeats_that_reach_only_a_follower,
+    a_lite_group_is_owed_only_what_it_subscribes_to,
     a_lite_group_that_keeps_up_does_not_hold_the_log,
-    the_holder_may_send_before_it_commits,
     the_holder_may_send_to_the_topic_that_it_holds,
     releasing_a_lite_group_gives_up_only_what_it_reads,
     an_operator_lists_and_releases_readers_in_three_groups,

@@ -5,16 +5,17 @@ replica that returns catches up with a log that fills its disk."""
 import json
 import os
 import shutil
+import socket
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
-from brokers import OFFSET_PUT, RUNTIME_INFO, STEADY, Group, code_of, refusal, run, until
+from brokers import OFFSET_PUT, RUNTIME_INFO, STEADY, WAIT_S, Group, code_of, refusal, run, until
 from disks import Disk, may_mount
 from selection import long_case
 from sites import Sites
 
 BODY = b"x" * 60000
-SERVICE_NOT_AVAILABLE, TOPIC_PUT, MIN_OFFSET, SEND_BACK = 14, 17, 31, 36
+SERVICE_NOT_AVAILABLE, TOPIC_PUT, UPDATE_CONFIG, MIN_OFFSET, SEND_BACK = 14, 17, 25, 31, 36
 MIB = 1 << 20
 QUICK = {"cleanResourceInterval": 100, "checkpointMs": 50}
 
@@ -57,7 +58,7 @@ def log_of(replica):
 @long_case
 def only_what_frees_room_is_deleted(root):
     """Hard links, as a backup makes them, keep the disk full. Without them a few segments are enough."""
-    disk, group, broker = one_broker(root)
+    disk, group, broker = one_broker(root, retainUnreadMessages="false")
     pour(broker, 12)
     broker.client().call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": 3})
     backup = os.path.join(disk.path, "backup")
@@ -78,28 +79,63 @@ def only_what_frees_room_is_deleted(root):
     disk.remove()
 
 
-def unread_messages_refuse_sends(root):
-    """Retries, commits and admin requests go on, and reading resolves it."""
-    disk, group, broker = one_broker(root, retainUnreadMessages="true", diskSpaceCleanForciblyRatio=40)
+def commit(client, group, topic, offset):
+    client.call(OFFSET_PUT, {"consumerGroup": group, "topic": topic, "queueId": 0, "commitOffset": offset})
+
+
+def fill_with_unread(broker):
+    """Sends to T until the group "slow" holds the disk. Returns the number of messages."""
     client = broker.client()
-    client.put("T", b"first")
-    client.call(OFFSET_PUT, {"consumerGroup": "slow", "topic": "T", "queueId": 0, "commitOffset": 0})
-    pour(broker, 16)
-    until(lambda: info(broker)["retentionBlockedBy"] == "group slow on topic T", "the holder is named")
+    offsets = [client.put("T", b"first")]
+    commit(client, "slow", "T", 0)
+    until(lambda: info(broker)["owedBytes"] != "0", "the leader has measured once")
+
+    def is_held():
+        while (code := code_of(lambda: offsets.append(client.put("T", BODY)))) == 0:
+            assert len(offsets) * len(BODY) < 40 * MIB, "more is stored than the disk holds"
+        assert code == SERVICE_NOT_AVAILABLE, code
+        return info(broker)["retentionBlocked"] == "unread"
+
+    until(is_held, "sends are refused")
+    return len(offsets)
+
+
+def unread_messages_refuse_sends(root):
+    """Other topics, retries, commits and admin requests go on, and reading resolves it."""
+    disk, group, broker = one_broker(root, readerConfirmMs=3600000)
+    count, client = fill_with_unread(broker), broker.client()
+    assert used(disk) > 0.7, used(disk)
     refused = refusal(client.put, "T", b"more")
-    assert refused.code == SERVICE_NOT_AVAILABLE and "group slow on topic T" in refused.remark, refused
-    assert "group slow on topic T" in log_of(broker)
+    held = "group slow on topic T. Consume them, or give them up with: mqadmin group reset slow --topic T --to end"
+    assert refused.code == SERVICE_NOT_AVAILABLE and refused.remark.endswith(held), refused
+    assert info(broker)["retentionBlockedBy"] == held and held in log_of(broker)
+    client.put("Other", BODY)
     position = int.from_bytes(client.pull("T", 0, 0, group="slow")[1][28:36], "big")
     client.call(SEND_BACK, {"offset": position, "group": "slow", "delayLevel": 18, "originTopic": "T"})
     client.put("%RETRY%slow", b"again")
     client.call(TOPIC_PUT, {"topic": "New", "readQueueNums": 1, "writeQueueNums": 1, "perm": 6})
-    count = len(client.read_all("T"))
-    assert count == 1 + 16 * MIB // len(BODY)
+    assert client.read_all("T") == [b"first"] + [BODY] * (count - 1)
     for reader in ("slow", "readers"):
-        client.call(OFFSET_PUT, {"consumerGroup": reader, "topic": "T", "queueId": 0, "commitOffset": count})
+        commit(client, reader, "T", count)
     until(lambda: code_of(client.put, "T", b"more") == 0, "sends resume")
-    until(lambda: used(disk) < 0.4, "what was read goes")
+    client.call(UPDATE_CONFIG, body=b"diskSpaceCleanForciblyRatio=70")
+    until(lambda: used(disk) < 0.7, "what was read goes")
     assert info(broker)["unreadDeletedMessages"] == "0"
+    group.end()
+    disk.remove()
+
+
+@long_case
+def the_holder_of_a_full_disk_may_send_before_it_commits(root):
+    """It runs on another host than the producers, and is known only by its commits."""
+    disk, group, broker = one_broker(root, readerConfirmMs=100)
+    client, worker = broker.client(), broker.client()
+    worker.sock.close()
+    worker.sock = socket.create_connection(("127.0.0.1", broker.port), WAIT_S, source_address=("127.0.0.2", 0))
+    fill_with_unread(broker)
+    commit(worker, "slow", "T", 0)
+    until(lambda: code_of(worker.put, "T", b"next step") == 0, "the worker can send")
+    assert code_of(client.put, "T", b"x") == SERVICE_NOT_AVAILABLE
     group.end()
     disk.remove()
 
@@ -182,7 +218,7 @@ def status_of(replica):
 
 
 TESTS = (only_what_frees_room_is_deleted, unread_messages_refuse_sends, returns_to_a_log_that_fills_its_disk,
-         a_standby_without_room_holds_up_no_other)
+         the_holder_of_a_full_disk_may_send_before_it_commits, a_standby_without_room_holds_up_no_other)
 
 if __name__ == "__main__":
     if not may_mount():
