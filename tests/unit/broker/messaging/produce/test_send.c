@@ -119,8 +119,8 @@ static const struct {
     {90001, 9999, true, false},
     {999000, 10240, true, true}, /* 99 %, but 10 GiB are free */
     {999000, 10239, true, false},
-    {100, 64, true, true}, /* a small disk */
-    {100, 63, true, false},
+    {100, 192, true, true}, /* A small disk also keeps two segments for carrying. */
+    {100, 191, true, false},
     {100, 100000, false, false}, /* the disk refuses although it seems to have room: a quota */
 };
 

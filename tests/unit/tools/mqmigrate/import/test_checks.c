@@ -1,4 +1,5 @@
 /* test_checks.c - what is refused before anything changes, on both sides of each limit, and how figures are shown. */
+#include "common/text/size_text.h"
 #include "tests/unit/tools/mqmigrate/import/import_rig.h"
 #include "tools/mqmigrate/import/definitions.h"
 #include "tools/mqmigrate/import/preflight.h"
