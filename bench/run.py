@@ -31,6 +31,7 @@ import later
 import limited
 import lists
 import lite
+import owed
 import piping
 import pops
 import prices
@@ -349,7 +350,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "signatures": signatures.signatures, "backup": backups.backup, "switch": switches.section,
             "durability": prices.durability, "backlog": prices.backlog, "trace": traces.trace, "before": before.before,
             "simple-consumer": simple_consumers.section, "fanout": reading.fanout, "cold": reading.cold,
-            "instructions": instructions.section, "timeline": timeline.section}
+            "owed": owed.section, "instructions": instructions.section, "timeline": timeline.section}
 
 
 def main():
