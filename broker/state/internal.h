@@ -294,9 +294,9 @@ struct state {
     const struct catalogue_hooks *catalogue_hooks; /* So is this. */
     struct cluster_identity identity;
     struct archive_state archive;
-    struct timeline
-        carried_places; /* A sorted table of carried objects. due_ms: its serial; position: its `from`. */
-    uint64_t rewinds;   /* see state_rewinds */
+    /* A sorted table of carried objects. due_ms: its serial; position: its `from`. */
+    struct timeline carried_places;
+    uint64_t rewinds;                            /* see state_rewinds */
     const struct archive_source *archive_source; /* It may be NULL. */
     struct migration_state migration;
     /* A sorted table for agenda_settle, until the commit. due_ms: a table position; position: when it is due. */

@@ -394,7 +394,7 @@ uint64_t state_offset_to_load(const struct state *s, const struct topic *t, uint
 bool state_is_archived(const struct state *s, struct str topic, uint32_t queue_id, uint64_t offset);
 /* Bounds of a queue: its messages have offsets min..max-1. `min` is the `low` of state_offset_at for position 0: right
  * after a deletion or a start it can be up to 169 too low, until its block is loaded
- * (broker/storage/retention/min_offsets.h). ERR_NOT_FOUND: no such topic or queue. */
+ * (broker/storage/retention/index/min_offsets.h). ERR_NOT_FOUND: no such topic or queue. */
 int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_id, uint64_t *min,
                        uint64_t *max) MUSTCHECK;
 /* Returns the mean size of the topic's newest messages, as far as their rows are in memory, or 0. */

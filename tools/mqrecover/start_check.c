@@ -4,7 +4,7 @@
 #include "broker/pipeline/config/live_settings.h"
 #include "broker/state/archive/archive.h"
 #include "broker/storage/archive/archive.h"
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 #include "common/base/escape.h"
 #include "tools/mqrecover/replay.h"
 

@@ -1,4 +1,4 @@
-/* private.h - what the files of this folder share, and what the queue index asks of them. */
+/* private.h - what the files of this folder share, also with carry/, and what the queue index asks of them. */
 #ifndef BROKER_STATE_ARCHIVE_PRIVATE_H
 #define BROKER_STATE_ARCHIVE_PRIVATE_H
 
@@ -6,12 +6,14 @@
 
 #define ARCHIVE_OBJECTS_LETTER 'O'
 #define ARCHIVED_TOPICS_LETTER 'C'
+#define CARRIED_TOPICS_LETTER  'Y'
 
 /* ---- carried.c ---- */
 
 /* Notes whether an archive has later messages of the topic. It does nothing unless the topic is carried. */
 void carried_topic_set_continued(struct state *s, struct topic_rec *t, bool is_continued);
-/* Removes the checkpoint's record of what only carried topics have. */
+/* These two write and remove the checkpoint's record of what only carried topics have. */
+void carried_topic_put(struct state *s, const struct topic_rec *t);
 void carried_topic_forget(struct state *s, const struct topic_rec *t);
 
 /* ---- objects.c ---- */

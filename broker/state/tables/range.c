@@ -16,8 +16,9 @@ dl_pos_t state_archive_limit(const struct state *s)
 
 bool range_may_forget(struct state *s, const struct entry *e, dl_pos_t before)
 {
-    const struct archive_object *carried = state_first_carried(s);
-    if (before > e->body_pos || before > state_needed_from(s) || (carried && before > carried->serial))
+    struct due carried;
+    bool passes_carried = timeline_first(&s->carried_places, &carried, 1) > 0 && before > carried.due_ms;
+    if (before > e->body_pos || before > state_needed_from(s) || passes_carried)
         refuse(s, RC_ILLEGAL_OPERATION, "messages are needed there");
     else if (before > s->kept_from && before > state_archive_limit(s))
         refuse(s, RC_ILLEGAL_OPERATION, "the archive lacks messages that are there");

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/request/standby.h"
-#include "broker/storage/archive/log_copy.h"
+#include "broker/storage/archive/base/log_copy.h"
 #include "broker/storage/archive/stretch.h"
 #include "broker/storage/archive/upload.h"
 #include "broker/storage/retention/retention.h"

@@ -8,7 +8,7 @@
 
 #include <sys/queue.h>
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 #include "dledger/archive/object.h"
 
 /* With so many fetches under way, none is started ahead, and only an object without a running fetch gets another. */

@@ -12,7 +12,7 @@
 #ifndef BROKER_ARCHIVE_ORIGIN_H
 #define BROKER_ARCHIVE_ORIGIN_H
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 
 /* Zero it, and set `a`. */
 struct origin_keeper {

@@ -5,7 +5,7 @@
 #ifndef BROKER_ARCHIVE_POSITION_CACHE_H
 #define BROKER_ARCHIVE_POSITION_CACHE_H
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 
 #define CACHED_POSITIONS_MAX 16384u /* A reader that merges a topic's queues needs one for each queue. */
 

@@ -7,7 +7,7 @@
 
 #include <sys/queue.h>
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 #include "proto/command.pb-c.h"
 
 struct change {

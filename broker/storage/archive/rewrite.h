@@ -6,7 +6,7 @@
 #ifndef BROKER_ARCHIVE_REWRITE_H
 #define BROKER_ARCHIVE_REWRITE_H
 
-#include "broker/storage/archive/key_map.h"
+#include "broker/storage/archive/base/key_map.h"
 #include "broker/storage/archive/publisher.h"
 
 /* A topic that exists. Those without a row are deleted. */

@@ -2,7 +2,7 @@
 #ifndef BROKER_ARCHIVE_SERIES_H
 #define BROKER_ARCHIVE_SERIES_H
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 #include "broker/storage/retention/expiry.h"
 
 /* Returns the series for the topic's next messages. */

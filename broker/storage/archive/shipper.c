@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/request/propose.h"
-#include "broker/storage/archive/log_copy.h"
+#include "broker/storage/archive/base/log_copy.h"
 #include "broker/storage/retention/retention.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"

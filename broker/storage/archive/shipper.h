@@ -7,7 +7,7 @@
 #ifndef BROKER_ARCHIVE_SHIPPER_H
 #define BROKER_ARCHIVE_SHIPPER_H
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 
 #define SHIPPER_UPLOADS     4u         /* at once */
 #define SHIPPER_CHUNK_BYTES (8u << 20) /* unless one entry is larger */

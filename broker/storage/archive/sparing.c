@@ -3,7 +3,7 @@
 
 #include <sys/param.h>
 
-#include "broker/storage/retention/offset_loader.h"
+#include "broker/storage/retention/index/offset_loader.h"
 #include "broker/storage/retention/owed.h"
 #include "broker/storage/retention/unread.h"
 #include "common/base/mem.h"

@@ -1,7 +1,7 @@
 /* upload.c - see upload.h. */
 #include "broker/storage/archive/upload.h"
 
-#include "broker/storage/retention/object_index.h"
+#include "broker/storage/retention/index/object_index.h"
 
 /* With `like`, it uploads only an object that has this descriptor, and else returns ERR_AGAIN. */
 static int put_draft(struct vault *v, const struct object_draft *draft, struct archive_object *o,

@@ -9,7 +9,7 @@
 #define BROKER_RETENTION_CARRIED_DRAFT_H
 
 #include "broker/storage/retention/deletion_order.h"
-#include "broker/storage/retention/offset_loader.h"
+#include "broker/storage/retention/index/offset_loader.h"
 #include "dledger/archive/object.h"
 
 /* What an object adds to a topic's carried messages, or its replacement removes. */

@@ -8,7 +8,7 @@
 #include "broker/pipeline/request/propose.h"
 #include "broker/storage/retention/carried_draft.h"
 #include "broker/storage/retention/disk_space.h"
-#include "broker/storage/retention/object_index.h"
+#include "broker/storage/retention/index/object_index.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "proto/command.pb-c.h"

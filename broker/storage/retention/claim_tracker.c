@@ -1,4 +1,4 @@
-/* claim_tracker.c - notes uses, and sweeps for groups that have left, were behind or were tried; see claim_tracker.h. */
+/* claim_tracker.c - notes uses, and finds groups that have left, were behind or were tried; see claim_tracker.h. */
 #include "broker/storage/retention/claim_tracker.h"
 
 #include <sys/param.h>

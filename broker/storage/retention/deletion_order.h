@@ -7,8 +7,8 @@
 
 struct deletion_order {
     const struct front *f;
-    dl_pos_t begin,
-        before; /* The log between them is to go. They are equal if only topics' own retention is due. */
+    /* The log between them is to go. They are equal if only topics' own retention is due. */
+    dl_pos_t begin, before;
     const struct owed *owed; /* Its positions are sorted. */
     dl_term_t term;
     uint64_t rewinds; /* see state_rewinds */

@@ -158,6 +158,12 @@ void owed_add_light(struct owed *o, const struct light_queue *q, uint64_t offset
 
 /* ---- holders ---- */
 
+int unread_claim(const struct front *f, const struct unread_query *q, struct str group, const struct topic *t)
+{
+    enum claim claim = claim_of(f, group, t);
+    return claim >= q->least_claim && (!q->owed || q->owed->keeps_unread) ? (int)claim : -1;
+}
+
 void owed_add_holder(struct owed *o, const struct topic *t, const struct holder *holder)
 {
     if (holder->sum.messages == 0)

@@ -86,6 +86,9 @@ dl_pos_t owed_light_from(const struct owed *o, const struct topic *t);
 
 /* ---- for the survey ---- */
 
+/* Returns the claim of a group that the query counts as a reader of the topic, or -1. `t` is as for claim_of. */
+int unread_claim(const struct front *f, const struct unread_query *q, struct str group,
+                 const struct topic *t);
 /* A holder is owed the queue from this offset on. That is added to its sum. */
 void owed_add_queue(struct owed *o, const struct topic *t, uint32_t queue_id, uint64_t offset,
                     struct owed_sum *sum);

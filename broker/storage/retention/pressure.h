@@ -15,13 +15,13 @@ struct disk_space_watch;
 
 /* Zeroed memory has no pressure. */
 struct pressure {
-    uint64_t owed_bytes,
-        limit_bytes; /* The limit is 0 with an archive, whose log holds nothing for readers. */
+    uint64_t owed_bytes;
+    uint64_t limit_bytes; /* It is 0 with an archive, whose log holds nothing for readers. */
     bool is_full;
     uint64_t refused_bytes; /* While the disk is full, a topic that holds this much is refused. */
     bool rests; /* Most of the log is owed, and the disk has room. So carrying would only wear it. */
-    dl_pos_t
-        measure_at; /* Once the log has grown to here, the disk may be full before the next measurement. */
+    /* Once the log has grown to here, the disk may be full before the next measurement. */
+    dl_pos_t measure_at;
     struct growth_sample {
         uint64_t clock_ms, bytes;
     } older, newer;

@@ -627,7 +627,7 @@ static void sweep_row(struct reader_tracker *t, const struct known_reader *r)
                        "group=%s seen_ms=%" PRIu64, light_name_as_field(r->id.group).text, r->seen_ms);
 }
 
-/* An archive may still have the messages that the log has not. Carried ones are trimmed when the log passes the mark. */
+/* An archive may still have messages that the log has not. Carried ones are trimmed when the log passes the mark. */
 static void sweep_release_mark(struct reader_tracker *t, const struct known_reader *mark)
 {
     const struct state *s = t->f->state;

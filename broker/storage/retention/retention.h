@@ -6,9 +6,9 @@
  *   every replica, every second:          segments before that go (dledger/store), then their part of the index
  *
  * How much: what is older than fileReservedTime, in the hours of deleteWhen or when the disk is used beyond
- * diskMaxUsedSpaceRatio; what is more than logMaxBytes, carried objects aside; and, whatever its age, while the disk is used beyond
- * diskSpaceCleanForciblyRatio: whole segments, each time at most as much as was written since and one more, and only
- * if that frees the room that is needed.
+ * diskMaxUsedSpaceRatio; what is more than logMaxBytes, carried objects aside; and, whatever its age, while the disk
+ * is used beyond diskSpaceCleanForciblyRatio: whole segments, each time at most as much as was written since and one
+ * more, and only if that frees the room that is needed.
  *
  * The deletion waits for followers that are catching up (laggards.h), and for the archive. Loop thread.
  */

@@ -41,8 +41,8 @@ struct retention_report {
 struct owed_report {
     const struct owed *owed;
     const struct pressure *pressure;
-    uint64_t carried_bytes,
-        written_bytes; /* of the carried objects in the log, and of all that it has written */
+    uint64_t carried_bytes; /* of the carried objects in the log */
+    uint64_t written_bytes; /* of all such objects that this replica has written */
 };
 
 /* Logs the losses of a deletion that is about to be proposed: a leader may die before it learns the outcome. */

@@ -4,7 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/request/propose.h"
-#include "broker/storage/retention/offset_loader.h"
+#include "broker/storage/retention/index/offset_loader.h"
 #include "common/base/mem.h"
 #include "proto/command.pb-c.h"
 

@@ -3,14 +3,6 @@
 
 #include <sys/param.h>
 
-#include "broker/storage/retention/owed.h"
-
-int unread_claim(const struct front *f, const struct unread_query *q, struct str group, const struct topic *t)
-{
-    enum claim claim = claim_of(f, group, t);
-    return claim >= q->least_claim && (!q->owed || q->owed->keeps_unread) ? (int)claim : -1;
-}
-
 static void add_loss(struct unread_result *r, const struct unread_loss *loss)
 {
     if (r->loss_count < UNREAD_LOSSES_MAX) {

@@ -28,8 +28,8 @@ struct unread_query {
     bool covers_log;        /* The topics without a cut are looked at too, by the positions. */
     dl_pos_t lost_from;     /* Losses of the log before it have been counted earlier. */
     enum claim least_claim; /* A group with a weaker claim is no reader. */
-    enum claim
-        spared_claim; /* Unless it is CLAIM_NONE, light queues lose nothing for such a claim or a stronger one. */
+    /* Unless it is CLAIM_NONE, light queues lose nothing for such a claim or a stronger one. */
+    enum claim spared_claim;
     struct owed *owed; /* If it is set, the survey fills it, and finds no losses. */
 };
 
@@ -56,9 +56,6 @@ struct unread_sum {
     dl_pos_t hold; /* Its oldest message that holds the log, or UNREAD_NOWHERE. */
 };
 
-/* Returns the claim of a group that the query counts as a reader of the topic, or -1. `t` is as for claim_of. */
-int unread_claim(const struct front *f, const struct unread_query *q, struct str group,
-                 const struct topic *t);
 /* Adds a reader to the losses and the holders, as far as it belongs there. */
 void unread_add(struct unread_result *r, const struct reader_name *reader, struct unread_sum sum);
 

@@ -1,5 +1,5 @@
 /* context.c - see context.h. */
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* key_map.c - see key_map.h. It keeps 128 bits of SHA-256 for a key, so that no two keys collide. */
-#include "broker/storage/archive/key_map.h"
+#include "broker/storage/archive/base/key_map.h"
 
 #include <sys/param.h>
 

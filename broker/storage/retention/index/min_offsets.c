@@ -1,5 +1,5 @@
 /* min_offsets.c - makes the minimum offset of every queue exact; see min_offsets.h. */
-#include "broker/storage/retention/min_offsets.h"
+#include "broker/storage/retention/index/min_offsets.h"
 
 #include "broker/state/state.h"
 

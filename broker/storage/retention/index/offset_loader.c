@@ -1,5 +1,5 @@
 /* offset_loader.c - loads what a lookup in the queue index lacks; see offset_loader.h. */
-#include "broker/storage/retention/offset_loader.h"
+#include "broker/storage/retention/index/offset_loader.h"
 
 #define ATTEMPTS_MAX 16u /* A lookup needs two loads, unless the cache drops them meanwhile. */
 

@@ -1,5 +1,5 @@
 /* log_copy.c - see log_copy.h. */
-#include "broker/storage/archive/log_copy.h"
+#include "broker/storage/archive/base/log_copy.h"
 
 #include <inttypes.h>
 #include <sys/param.h>

@@ -2,7 +2,7 @@
 #ifndef BROKER_ARCHIVE_LOG_COPY_H
 #define BROKER_ARCHIVE_LOG_COPY_H
 
-#include "broker/storage/archive/context.h"
+#include "broker/storage/archive/base/context.h"
 
 /* The contents of `span` are handed over. It is NULL after a failure. Nothing in it has been checked. */
 typedef void (*log_copied_fn)(void *arg, const struct log_span *span, const struct err *err);

@@ -1,5 +1,5 @@
 /* object_index.c - reads each message of an object once, for its checks and keys; see object_index.h. */
-#include "broker/storage/retention/object_index.h"
+#include "broker/storage/retention/index/object_index.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
