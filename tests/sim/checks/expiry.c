@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "broker/state/archive/archive.h"
 #include "common/base/clock.h"
@@ -10,6 +11,7 @@
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/checks/monitors.h"
+#include "tests/sim/checks/roster.h"
 #include "tests/sim/replica/parts.h"
 #include "tests/sim/world/process.h"
 #include "tests/sim/world/ring.h"
@@ -111,10 +113,35 @@ static void on_apply(void *self, struct replica *r, const struct dl_entry *e)
 {
     struct expiry_check *x = self;
     x->is_in_grace = x->w->tune.archives && dl_epoch_of(e->term) > 0;
-    const struct topic *t =
-        e->kind == CMD_ARCHIVE_REWRITE ? state_topic(replica_state(r), STR(SIM_TOPIC)) : NULL;
-    if (t && state_archived_topic(t))
-        expiry_on_deleted(x, state_archived_topic(t)->begin);
+    bool deletes = e->kind == CMD_ARCHIVE_REWRITE || e->kind == CMD_TOPICS_TRIM;
+    const struct topic *t = deletes ? state_topic(replica_state(r), STR(SIM_TOPIC)) : NULL;
+    if (!t || !state_archived_topic(t))
+        return;
+    expiry_on_deleted(x, state_archived_topic(t)->begin);
+    /* While one queue is owed old messages, the others begin later than their topic. */
+    for (uint32_t queue = 0; queue < x->w->tune.queues; queue++) {
+        uint64_t min, max;
+        if (state_queue_bounds(replica_state(r), STR(SIM_TOPIC), queue, &min, &max) == 0 && min > 0)
+            expiry_on_deleted(x, history_position(x->w->history, queue, min - 1) + 1);
+    }
+}
+
+/* Returns the position of the oldest message that one of the topic's groups has not committed. */
+static dl_pos_t first_owed(const struct expiry_check *x)
+{
+    static const char *const groups[] = {SIM_GROUP, SIM_RESET_GROUP};
+    const struct state *s = replica_state(roster_first(x->w->roster));
+    dl_pos_t first = UINT64_MAX;
+    for (uint32_t i = 0; s && i < 2 * x->w->tune.queues; i++) {
+        uint64_t offset, min, max;
+        if (state_queue_bounds(s, STR(SIM_TOPIC), i / 2, &min, &max) != 0)
+            continue;
+        bool has_offset = state_offset(s, str_of(groups[i % 2]), STR(SIM_TOPIC), i / 2, &offset) == 0;
+        offset = has_offset ? MAX(offset, min) : min;
+        if (offset < max)
+            first = MIN(first, history_position(x->w->history, i / 2, offset));
+    }
+    return first;
 }
 
 static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
@@ -128,7 +155,7 @@ static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
     if (later == x->messages.count || x->is_in_grace)
         return false;
     const struct stored_message *newest = message_at(x, x->messages.count - 1);
-    return message_at(x, x->deleted)->position + TAIL_BYTES < newest->position &&
+    return message_at(x, x->deleted)->position + TAIL_BYTES < MIN(newest->position, first_owed(x)) &&
            message_at(x, later)->store_ms + RESERVED_MS + PRECISION_MS < newest->store_ms;
 }
 

@@ -1,6 +1,8 @@
 /* forgetting.c - see forgetting.h. */
 #include "tests/sim/checks/forgetting.h"
 
+#include <sys/param.h>
+
 #include "broker/state/archive/archive.h"
 #include "broker/storage/retention/forget.h"
 #include "broker/storage/retention/laggards.h"
@@ -36,6 +38,9 @@ struct forgetting {
     } reports[SIM_REPLICAS_MAX][SIM_REPLICAS_MAX];
     set_t unheard_snapshots[SIM_REPLICAS_MAX]; /* by a leader's id less 1: who has installed one */
     struct ring steps;                         /* struct step, as first applied by anyone */
+    dl_index_t applied;                        /* the newest entry of retention that anyone has applied */
+    /* The furthest deletion that any leader has decided on: by now, and by the newest CMD_TOPICS_TRIM. */
+    dl_pos_t decided_before, trimmed_before;
 };
 
 /* ---- watching the product ---- */
@@ -117,6 +122,7 @@ dl_pos_t __wrap_laggards_limit(const struct laggards *l, const struct front *f, 
     limit = needed < limit ? needed : limit;
     if (limit > state_log_begin(f->state))
         excuse(leader, limit);
+    leader->w->forgetting->decided_before = MAX(leader->w->forgetting->decided_before, limit);
     return limit;
 }
 
@@ -159,9 +165,16 @@ dl_pos_t forgetting_begin(const struct forgetting *f)
     return step_at(f, UINT64_MAX).begin;
 }
 
+dl_pos_t forgetting_trimmed_before(const struct forgetting *f)
+{
+    return f->trimmed_before;
+}
+
 dl_pos_t forgetting_deleted_before(const struct forgetting *f, bool is_lite)
 {
-    return f->w->tune.archives && !is_lite ? expiry_deleted_before(f->w->expiry) : forgetting_begin(f);
+    if (f->w->tune.archives && !is_lite)
+        return expiry_deleted_before(f->w->expiry);
+    return MAX(forgetting_begin(f), f->trimmed_before);
 }
 
 void forgetting_look(struct forgetting *f, struct replica *r)
@@ -174,21 +187,40 @@ void forgetting_look(struct forgetting *f, struct replica *r)
                    (unsigned long long)state_log_begin(s), (unsigned long long)expected);
 }
 
-static void add_step(struct forgetting *f, const struct dl_entry *e)
+static void add_step(struct forgetting *f, dl_index_t index, dl_pos_t before)
 {
-    Ledgermq__Command__LogForget *forget =
-        ledgermq__command__log_forget__unpack(NULL, dl_entry_body_len(e), dl_entry_body(e));
-    ENSURE(forget);
-    if (forget->before > step_at(f, e->index).begin) {
-        ring_add(&f->steps, &(struct step){e->index, forget->before}, sizeof(struct step));
-        f->w->count.forgotten++;
-        if (!f->w->tune.archives)
-            expiry_on_deleted(f->w->expiry, forget->before);
-        for (uint32_t i = 0; i < f->w->replicas; i++)
-            if (forget->before > f->excused[i])
-                checks_on_forgotten(f->w->checks, f->w->replica[i], forget->before);
+    if (before <= step_at(f, index).begin)
+        return;
+    ring_add(&f->steps, &(struct step){index, before}, sizeof(struct step));
+    f->w->count.forgotten++;
+    if (!f->w->tune.archives)
+        expiry_on_deleted(f->w->expiry, before);
+    for (uint32_t i = 0; i < f->w->replicas; i++)
+        if (before > f->excused[i])
+            checks_on_forgotten(f->w->checks, f->w->replica[i], before);
+}
+
+static void on_first_apply(struct forgetting *f, const struct dl_entry *e)
+{
+    f->applied = e->index;
+    if (e->kind == CMD_TOPICS_TRIM) {
+        f->trimmed_before = f->decided_before;
+    } else if (e->kind == CMD_LOG_FORGET) {
+        Ledgermq__Command__LogForget *forget =
+            ledgermq__command__log_forget__unpack(NULL, dl_entry_body_len(e), dl_entry_body(e));
+        ENSURE(forget);
+        add_step(f, e->index, forget->before);
+        ledgermq__command__log_forget__free_unpacked(forget, NULL);
+    } else {
+        Ledgermq__Command__LogCarry *carry =
+            ledgermq__command__log_carry__unpack(NULL, dl_entry_body_len(e), dl_entry_body(e));
+        ENSURE(carry);
+        if (!carry->replaces)
+            add_step(f, e->index, carry->to);
+        f->w->count.carried += !carry->replaces && carry->object.len > 0;
+        f->w->count.carried_again += carry->replaces && carry->object.len > 0;
+        ledgermq__command__log_carry__free_unpacked(carry, NULL);
     }
-    ledgermq__command__log_forget__free_unpacked(forget, NULL);
 }
 
 dl_pos_t forgetting_on_apply(struct forgetting *f, struct replica *r, const struct dl_entry *e,
@@ -200,8 +232,8 @@ dl_pos_t forgetting_on_apply(struct forgetting *f, struct replica *r, const stru
     if (result->code != 0 && !waits_for_archive)
         world_fail(f->w, "apply refuses to forget what nobody needs: code %d %s", result->code,
                    result->remark);
-    else if (result->code == 0 && step_at(f, UINT64_MAX).index < e->index)
-        add_step(f, e);
+    else if (result->code == 0 && f->applied < e->index)
+        on_first_apply(f, e);
     forgetting_look(f, r);
     return step_at(f, e->index).begin;
 }

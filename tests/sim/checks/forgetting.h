@@ -25,12 +25,15 @@ struct forgetting;
 struct forgetting *forgetting_new(struct world *w);
 void forgetting_free(struct forgetting *f);
 
-/* A replica has applied CMD_LOG_FORGET. From where on it is to keep the log, by all such entries until now. */
+/* A replica has applied CMD_LOG_FORGET, CMD_LOG_CARRY or CMD_TOPICS_TRIM. From where on it is to keep the log, by all
+ * such entries until now. */
 dl_pos_t forgetting_on_apply(struct forgetting *f, struct replica *r, const struct dl_entry *e,
                              const struct state_result *result);
 /* The same by all entries that any replica has applied. */
 dl_pos_t forgetting_begin(const struct forgetting *f);
-/* Messages before this position may be gone. With an archive none is, except from lite topics. */
+/* The queues' beginnings move ahead of the log's. This is how far they may have gone. */
+dl_pos_t forgetting_trimmed_before(const struct forgetting *f);
+/* Messages before this position may be gone, unless they are owed. With an archive none is, except from lite topics. */
 dl_pos_t forgetting_deleted_before(const struct forgetting *f, bool is_lite);
 /* A replica receives this message; it is elected; it has installed a snapshot. */
 void forgetting_on_message(struct forgetting *f, struct replica *r, const struct dl_msg *msg);

@@ -4,6 +4,7 @@
 #include "tests/sim/checks/history.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "broker/state/archive/archive.h"
 #include "broker/state/archive/source.h"
@@ -356,7 +357,7 @@ static dl_pos_t visible_from(struct replica *r)
     return begin > log.begin_pos ? begin : log.begin_pos;
 }
 
-static dl_pos_t position_of(const struct history *h, uint32_t queue, uint64_t offset)
+dl_pos_t history_position(const struct history *h, uint32_t queue, uint64_t offset)
 {
     return message_at(h, id_at(&h->queues[queue], offset))->position;
 }
@@ -376,15 +377,15 @@ void history_read_bounds(struct history *h, struct replica *r, uint32_t queue, u
                    "B9: n%u, a leader with a lease, says queue %u ends at %llu; %llu was acknowledged before",
                    replica_id(r) - 1, queue, (unsigned long long)max, (unsigned long long)q->acked_max - 1);
     /* A segment that was trimmed may be back after a power cut, while the index has forgotten its messages. */
-    dl_pos_t gone =
-        h->w->tune.archives ? forgetting_deleted_before(h->w->forgetting, false) : replica_forgotten(r);
+    dl_pos_t gone = h->w->tune.archives ? forgetting_deleted_before(h->w->forgetting, false)
+                                        : MAX(replica_forgotten(r), forgetting_trimmed_before(h->w->forgetting));
     /* A restarted follower may not know yet that the archive has them. The leader answers such pulls. */
     const struct state *state = replica_state(r);
     if (state_is_behind_deletion(state) && !dl_node_can_read(replica_node(r)) &&
         !state_archived_topic(state_topic(state, STR("t"))))
         gone = replica_forgotten(r);
-    if ((min > 0 && position_of(h, queue, min - 1) >= gone) ||
-        (min + SIM_ROWS_ROUNDED <= max && position_of(h, queue, min + SIM_ROWS_ROUNDED - 1) < begin))
+    if ((min > 0 && history_position(h, queue, min - 1) >= gone) ||
+        (min + SIM_ROWS_ROUNDED <= max && history_position(h, queue, min + SIM_ROWS_ROUNDED - 1) < begin))
         world_fail(h->w, "B4: n%u says queue %u begins at %llu, its messages at position %llu",
                    replica_id(r) - 1, queue, (unsigned long long)min, (unsigned long long)begin);
 }

@@ -84,6 +84,8 @@ void history_pulls(const struct history *h, struct pull_question *q);
 void history_pulled(struct history *h, const struct pull_question *q, const struct pull_answer *a);
 /* Returns the offset of the last message that begins before this position, or the first offset. */
 uint64_t history_offset_before(const struct history *h, uint32_t queue, dl_pos_t position);
+/* Returns the position of a stored message. */
+dl_pos_t history_position(const struct history *h, uint32_t queue, uint64_t offset);
 /* Returns true if the queue has nothing for such a consumer from this offset on. */
 bool history_is_read(const struct history *h, uint32_t queue, uint64_t offset, bool filters);
 

@@ -4,9 +4,11 @@
  */
 #include "tests/sim/checks/readers.h"
 
+#include "broker/state/archive/source.h"
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/history.h"
+#include "tests/sim/faults/rot.h"
 #include "tests/sim/replica/replica.h"
 
 #define READ_US      (50 * MS)
@@ -46,6 +48,12 @@ static void on_loaded(void *arg, int err)
     r->incarnation = 0;
     if (err == ERR_DAMAGED && r->all->w->count.rot_in_blocks > 0)
         return; /* no row is better than a wrong one; that the block is mended is D1 */
+    if (err == ERR_DAMAGED && rot_may_have(r->all->w->rot, r->at))
+        return; /* The rows of carried messages are in the log. */
+    if (err == ERR_CLOSED && replica_is_dying(r->at))
+        return;
+    if (err && state_is_behind_deletion(replica_state(r->at)))
+        return; /* It has restarted, and does not know yet where the messages were carried. The leader serves them. */
     if (err && r->all->w->tune.archives)
         return; /* The store may have failed. That consumers get everything is L1. */
     if (err)

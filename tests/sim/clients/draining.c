@@ -3,6 +3,7 @@
 
 #include "common/base/mem.h"
 #include "tests/lib/chance.h"
+#include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/logged.h"
 #include "tests/sim/clients/channel.h"
 #include "tests/sim/world/ring.h"
@@ -27,13 +28,13 @@ struct draining {
 
 /* ---- the rule ---- */
 
-static void check_copy(struct draining *d, struct replica *r, uint64_t id)
+static void check_copy(struct draining *d, uint64_t id)
 {
     while (d->next < d->originals.count) {
         const struct original *o = ring_at(&d->originals, d->next++);
         if (o->id == id)
             return;
-        if (d->w->tune.archives || o->position >= state_log_begin(replica_state(r)))
+        if (o->position >= forgetting_deleted_before(d->w->forgetting, false))
             break;
     }
     world_fail(d->w, "B17: message %llu is copied out of turn", (unsigned long long)id);
@@ -57,7 +58,7 @@ void draining_on_apply(struct draining *d, struct replica *r, const struct dl_en
         struct original o = {e->pos + DL_RECORD_HEAD + at, get_le64(m.body.p)};
         d->w->count.drained += copies;
         if (copies)
-            check_copy(d, r, o.id);
+            check_copy(d, o.id);
         else
             ring_add(&d->originals, &o, sizeof o);
     }

@@ -8,7 +8,7 @@
 #include "tests/sim/clients/channel.h"
 #include "tests/sim/clients/clients.h"
 
-#define GROUP             "reset"
+#define GROUP             SIM_RESET_GROUP
 #define TOPIC             STR(SIM_TOPIC)
 #define PAUSE_US          SECOND
 #define BACK_MAX_MS       10000u

@@ -2,6 +2,7 @@
 #include "tests/sim/clients/retry_clients.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/forgetting.h"
@@ -62,7 +63,7 @@ static void on_sent_back(void *arg, uint64_t unused, const struct remoting_cmd *
     (void)unused;
     /* Retention may have deleted the message since its pull, or it may be corrupt. */
     bool cannot_be_read = answer && answer->code == RC_SYSTEM_ERROR && !c->sends_copy &&
-                          (f->position < forgetting_begin(w->forgetting) || world_reads_may_fail(w));
+                          (f->position < MAX(forgetting_begin(w->forgetting), forgetting_trimmed_before(w->forgetting)) || world_reads_may_fail(w));
     bool is_confirmed = !cannot_be_read && answer_is_success(w, "a send-back", answer);
     if (is_confirmed)
         retry_history_confirmed(c->all->history, f->number, f->retries);

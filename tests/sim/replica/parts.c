@@ -100,7 +100,7 @@ static const void *on_apply(void *arg, const struct dl_entry *e)
         state_apply(r->state, dl_entry_place(e), e->kind, dl_entry_body(e), dl_entry_body_len(e));
     r->w->count.applied++;
     checks_on_apply(r->w->checks, r, e, result);
-    if (e->kind == CMD_LOG_FORGET)
+    if (e->kind == CMD_LOG_FORGET || e->kind == CMD_LOG_CARRY || e->kind == CMD_TOPICS_TRIM)
         note_forgotten(r, forgetting_on_apply(r->w->forgetting, r, e, result));
     return result;
 }
