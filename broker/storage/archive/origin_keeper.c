@@ -52,6 +52,9 @@ static void on_begun(void *ctx, int err, const struct dl_entry *e, const struct 
     (void)e;
     struct origin_keeper *k = ctx;
     k->is_busy = false;
+    struct dl_store_view log;
+    dl_store_view(k->a->f->store, &log);
+    k->undecided = err != 0 ? log.last : 0;
     if (err != 0 || r->code != 0)
         k->rest_until_ms = loop_now_ms(k->a->f->loop) + ARCHIVE_RETRY_MS;
     else if (k->second_writer != 0)
@@ -226,8 +229,10 @@ void origin_look(struct origin_keeper *k)
     if (a->generation != 0 || !role->serving || k->is_busy)
         return;
     k->led_ms = k->term == role->term ? k->led_ms : clock_wall_ms();
+    k->undecided = k->term == role->term ? k->undecided : 0;
     k->term = role->term;
-    if (loop_now_ms(f->loop) < k->rest_until_ms || is_standby)
+    /* A second writer that is proposed beside an undecided one would supersede it in the middle of its uploads. */
+    if (loop_now_ms(f->loop) < k->rest_until_ms || is_standby || state_applied(f->state) < k->undecided)
         return;
     if (state_level(f->state) < LEVEL_ARCHIVE)
         report_level(k);

@@ -29,6 +29,7 @@ struct origin_keeper {
     uint64_t left_origin;    /* It gets a notice, unless this is 0. */
     uint64_t retired_writer; /* Another copy of this process may have it, so it uploads nothing more. */
     int64_t clock_offset_ms; /* of the wall clock from the monotonic one, at the last look */
+    dl_index_t undecided;    /* A proposal of this term has failed, and may be at this index or before it. */
     uint64_t generations;
     bool needs_writer, has_passed_probe, is_busy;
     uint64_t rest_until_ms;
