@@ -320,7 +320,7 @@ static void check_disk(struct checks *c, struct replica *r, const struct dl_core
                    (unsigned long long)((now_us - row->stuck_us) / MS));
 }
 
-/* For B27: replicas in doubt are a majority together with blank or fenced ones. */
+/* For B27: without the replicas in doubt and the blank or fenced ones, no majority is left. */
 static void note_doubt(struct checks *c, struct replica *r, const struct dl_core_view *v)
 {
     set_t self = set_of(replica_id(r)), voters = row_of(c, r)->list.voters;
@@ -333,7 +333,8 @@ static void note_doubt(struct checks *c, struct replica *r, const struct dl_core
         if (replica_runs(c->w->replica[i]) &&
             !replica_alive(c->w->replica[i])) /* It cannot open its store. */
             c->unjoined |= set_of(replica_id(c->w->replica[i]));
-    if ((c->in_doubt & voters) && (c->unjoined & voters) && is_majority(c->in_doubt | c->unjoined, voters))
+    set_t sound = voters & ~(c->in_doubt | c->unjoined);
+    if ((c->in_doubt & voters) && (c->unjoined & voters) && !is_majority(sound, voters))
         c->w->has_unprovable_tail = true;
 }
 

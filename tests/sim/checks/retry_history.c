@@ -45,6 +45,7 @@ void retry_history_sent_back(struct retry_history *h, uint64_t number, uint32_t 
 {
     ENSURE(retries <= RETRIES_MAX); /* on_released has looked. */
     struct send_backs *s = send_backs_of(h, number, retries);
+    topic_history_at(h->topic, number)->was_sent_back = true;
     if (s->sent++ == 0)
         s->first_sent_us = h->w->now_us;
 }
@@ -112,7 +113,9 @@ static void on_apply(void *self, struct replica *r, const struct dl_entry *e)
     struct message copy;
     for (uint32_t retries = 0; retries < RETRIES_MAX; retries++)
         while (queue_watch_next(&h->delays[retries], h->w, r, e, &copy))
-            on_delayed(h, &copy, retries);
+            if (str_is(message_property(copy.properties, "REAL_TOPIC"),
+                       h->retry_topic)) /* Workloads share them. */
+                on_delayed(h, &copy, retries);
     while (queue_watch_next(&h->retries, h->w, r, e, &copy))
         on_released(h, &copy);
     while (queue_watch_next(&h->dead_letters, h->w, r, e, &copy))

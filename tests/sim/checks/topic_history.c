@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "broker/state/base/command.h"
+#include "broker/state/base/levels.h"
 #include "tests/sim/checks/forgetting.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/world/ring.h"
@@ -17,6 +18,7 @@ struct topic_history {
     const char *name;
     bool is_lite;
     uint64_t stall_us, progress_us;
+    uint64_t subscribed_us; /* It may be NEVER. */
     struct ring messages; /* It has a struct topic_message for each number. */
     struct {
         struct queue_watch watch;
@@ -62,14 +64,25 @@ struct topic_message *topic_history_find(struct topic_history *h, struct str bod
     struct topic_message *m = find_sent(h, body);
     if (m && m->stored_us == NEVER)
         fail(h, "B2", m->number, "is delivered or copied, but not stored");
+    if (m && !m->was_seen && m->position < forgetting_begin(h->w->forgetting)) {
+        h->w->count.owed_from_carried += !h->w->tune.archives;
+        h->w->count.owed_from_archive += h->w->tune.archives;
+    }
     if (m)
         m->was_seen = true;
     return m && m->stored_us != NEVER ? m : NULL;
 }
 
+static bool is_owed(const struct topic_history *h, const struct topic_message *m)
+{
+    return m->stored_us > h->subscribed_us && m->finished_us == NEVER && m->dead_us == NEVER;
+}
+
 bool topic_history_is_deleted(const struct topic_history *h, const struct topic_message *m)
 {
-    return m->position < forgetting_deleted_before(h->w->forgetting, h->is_lite);
+    /* One that is sent back lives on as its copy. */
+    bool must_stay = is_owed(h, m) && !m->was_sent_back;
+    return !must_stay && m->position < forgetting_deleted_before(h->w->forgetting, h->is_lite);
 }
 
 const struct topic_message *topic_history_next(const struct topic_history *h, uint32_t queue, uint64_t offset)
@@ -216,6 +229,17 @@ void topic_history_check_removed(struct topic_history *h, uint32_t first_queue, 
     }
 }
 
+void topic_history_subscribed(struct topic_history *h)
+{
+    if (h->subscribed_us == NEVER && h->w->level >= LEVEL_OWED)
+        h->subscribed_us = h->w->now_us;
+}
+
+bool topic_history_has_subscriber(const struct topic_history *h)
+{
+    return h->subscribed_us != NEVER;
+}
+
 void topic_history_progress(struct topic_history *h)
 {
     h->progress_us = h->w->now_us;
@@ -228,7 +252,7 @@ static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
     for (uint64_t number = 0; h->stall_us > 0 && number < h->messages.count; number++) {
         const struct topic_message *m = topic_history_at(h, number);
         if (m->stored_us == NEVER || m->finished_us != NEVER || m->dead_us != NEVER ||
-            m->newest_position < begin)
+            (m->newest_position < begin && !is_owed(h, m)))
             continue;
         snprintf(why, MONITOR_TEXT_MAX,
                  "L4: message %" PRIu64 " of topic %s, at offset %" PRIu64 " of queue %u, is not finished",
@@ -265,7 +289,7 @@ struct topic_history *topic_history_new(struct world *w, const char *name, uint6
 {
     static const struct monitor_ops ops = {on_apply, is_waiting, release};
     struct topic_history *h = monitor_new(w, &ops, sizeof *h);
-    *h = (struct topic_history){.w = w, .name = name, .stall_us = stall_us, .is_lite = is_lite};
+    *h = (struct topic_history){.w = w, .name = name, .stall_us = stall_us, .subscribed_us = NEVER, .is_lite = is_lite};
     for (uint32_t queue = 0; queue < TOPIC_QUEUES_MAX; queue++)
         h->queues[queue].watch = (struct queue_watch){.topic = name, .queue = queue};
     world_after(w, WATCH_US, check_progress, h, 0, 0);

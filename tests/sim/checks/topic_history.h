@@ -4,8 +4,10 @@
  *
  *   B28 A batch is stored whole or not at all: in one queue, in its order, at consecutive offsets, and once even if it
  *       is repeated. Its response names every message.
- *   L4  Once the faults have stopped, the group finishes every message or makes it a dead letter, unless retention
- *       deletes it. Retention would also hide a group that stands still, so progress must never pause for long.
+ *   B46 A message that is stored after its group has subscribed is owed: retention never deletes it before the group
+ *       has finished it. So B20, B33 and L4 excuse no such message, however long the group stays away.
+ *   L4  Once the faults have stopped, the group finishes every message or makes it a dead letter, unless retention may
+ *       delete it. Retention would also hide a group that stands still, so progress must never pause for long.
  */
 #ifndef TESTS_SIM_TOPIC_HISTORY_H
 #define TESTS_SIM_TOPIC_HISTORY_H
@@ -37,6 +39,7 @@ struct topic_message {
     dl_pos_t newest_position; /* It differs from `position` once the message has been copied for a retry. */
     uint64_t finished_us; /* A consumer has finished it then, and the broker has confirmed that if it must. */
     uint64_t dead_us;
+    bool was_sent_back, is_read_as_dead_letter;
 };
 
 /* Returns the history of a topic whose consumer group has the same name. The name must last. Once all is well, the
@@ -56,9 +59,10 @@ uint64_t topic_history_count(const struct topic_history *h);
 struct topic_message *topic_history_at(const struct topic_history *h, uint64_t number);
 /* Returns the stored message with this body. Otherwise it fails the run, and returns NULL. */
 struct topic_message *topic_history_find(struct topic_history *h, struct str body);
-/* Returns the first message from this offset on that retention has not deleted, or NULL. */
+/* Returns the first message from this offset on that retention must have kept, or NULL. */
 const struct topic_message *topic_history_next(const struct topic_history *h, uint32_t queue,
                                                uint64_t offset);
+/* Returns true if retention may have deleted the message. */
 bool topic_history_is_deleted(const struct topic_history *h, const struct topic_message *m);
 /* Returns true if an ordered consumer must get `a` before `b`. */
 bool topic_history_precedes(const struct topic_message *a, const struct topic_message *b);
@@ -68,6 +72,9 @@ void topic_history_pulled(struct topic_history *h, uint32_t queue, uint64_t offs
                           uint64_t next);
 /* Checks that the queues from this one on, which a request from `since_us` has found removed, hide nothing (B33). */
 void topic_history_check_removed(struct topic_history *h, uint32_t first_queue, uint64_t since_us);
+/* Records that the broker has confirmed something of the group on this topic, which is owed all later messages. */
+void topic_history_subscribed(struct topic_history *h);
+bool topic_history_has_subscriber(const struct topic_history *h);
 /* Records that the group has made progress now. */
 void topic_history_progress(struct topic_history *h);
 

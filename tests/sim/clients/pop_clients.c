@@ -194,6 +194,8 @@ static void receive(struct pop_clients *all, uint32_t consumer, uint64_t pop_tim
     const struct topic_message *m = topic_history_find(all->opts.topic, given->body);
     if (!m)
         return;
+    if (!all->opts.changes_subscriptions)
+        topic_history_subscribed(all->opts.topic);
     if (all->opts.lite)
         lite_history_received(all->opts.lite, consumer, m, given->queue_offset, pop->sent_us);
     else if ((uint32_t)given->queue_id != m->queue || given->queue_offset != m->offset ||
@@ -245,7 +247,7 @@ static void send_pop(void *arg, uint64_t consumer, uint64_t unused)
     struct world *w = all->w;
     struct consumer *c = &all->consumers[consumer];
     (void)unused;
-    if (!channel_connect(c->channel)) {
+    if (all->opts.route->group_is_away || !channel_connect(c->channel)) {
         world_after(w, RETRY_US, send_pop, all, consumer, 0);
         return;
     }

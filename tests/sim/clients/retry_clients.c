@@ -164,7 +164,8 @@ static void send_request(void *arg, uint64_t has_committed, uint64_t unused)
     const char *group = topic_history_name(c->all->topic);
     (void)unused;
     struct remoting_out out;
-    if ((c->failure_count == 0 && c->queue >= c->all->route->read_queues) || !channel_connect(c->channel)) {
+    bool rests = c->all->route->group_is_away || (c->failure_count == 0 && c->queue >= c->all->route->read_queues);
+    if (rests || !channel_connect(c->channel)) {
         go_on(c);
     } else if (c->failure_count > 0) {
         send_back(c);

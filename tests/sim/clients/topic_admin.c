@@ -12,6 +12,10 @@
 #define ROUTE_US (500 * MS) /* This is the mean pause between two requests for the route. */
 #define GRACE_MS 2500u
 #define RESIZE   0.1 /* This is the chance that a change is sent in place of such a request. */
+/* At this interval, a group that stops at times does so, or returns, with these chances. */
+#define ABSENCE_US SECOND
+#define STOP       0.3
+#define RETURN     0.06
 
 enum { CREATE_TOPIC, CREATE_GROUP, COMMIT_OFFSETS /* One step follows for each queue. */ };
 
@@ -98,6 +102,26 @@ static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
     return a->opts.resizing >= RESIZES_IN_PHASES && !a->is_done;
 }
 
+/* ---- absences ---- */
+
+/* A group goes away only after its subscription, because it is owed nothing before. */
+static void come_or_go(void *arg, uint64_t unused, uint64_t unused_too)
+{
+    struct topic_admin *a = arg;
+    struct world *w = a->w;
+    (void)unused, (void)unused_too;
+    bool was_away = a->route.group_is_away, is_forgotten = a->opts.absence == ABSENT_FOR_GOOD;
+    if (w->well_us > 0 || !topic_history_has_subscriber(a->opts.topic))
+        a->route.group_is_away = false;
+    else if (is_forgotten || rng_chance(&w->rng, was_away ? RETURN : STOP))
+        a->route.group_is_away = is_forgotten || !was_away;
+    if (a->route.group_is_away != was_away)
+        world_note(w, "%s: the group %s", a->opts.name, was_away ? "returns" : "goes away");
+    w->count.groups_stopped += a->route.group_is_away && !was_away && !is_forgotten;
+    w->count.groups_forgotten += a->route.group_is_away && !was_away && is_forgotten;
+    world_after(w, ABSENCE_US, come_or_go, a, 0, 0);
+}
+
 /* ---- the creation ---- */
 
 static void create(void *arg, uint64_t step, uint64_t unused);
@@ -110,6 +134,10 @@ static void on_created(void *arg, uint64_t step, const struct remoting_cmd *answ
     } else if (step + 1 < COMMIT_OFFSETS + (a->opts.commits_offsets ? a->opts.queues : 0)) {
         world_after(a->w, 0, create, a, step + 1, 0);
     } else {
+        if (a->opts.commits_offsets)
+            topic_history_subscribed(a->opts.topic);
+        if (a->opts.absence != ABSENT_NEVER)
+            come_or_go(a, 0, 0);
         a->opts.on_ready(a->opts.arg);
         if (a->opts.resizing != RESIZES_NEVER)
             world_after(a->w, 0, operate, a, 0, 0);

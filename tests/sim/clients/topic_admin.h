@@ -1,6 +1,6 @@
 /*
  * topic_admin.h - the operator of a workload's topic. It creates the topic and its consumer group, may change the queue
- * count now and then, and keeps the route by which the clients go. The rule (tests/sim/README.md):
+ * count or stop the group now and then, and keeps the route by which the clients go. The rule (tests/sim/README.md):
  *
  *   B33 A change of the queue count in phases removes no queue with a message that the group has not got. Once the
  *       faults have stopped, it comes to its end.
@@ -19,9 +19,16 @@ enum resizing {
     RESIZES_IN_ORDER,
 };
 
+enum absence {
+    ABSENT_NEVER,
+    ABSENT_AT_TIMES, /* The group stops and returns. */
+    ABSENT_FOR_GOOD, /* It is forgotten, and returns only when all is well. */
+};
+
 struct topic_route {
     uint32_t read_queues, write_queues;
     bool may_change;
+    bool group_is_away; /* Its consumers ask for no messages. */
     /* A message that goes by this route, and is stored before then, keeps the order of its key. */
     uint64_t ordered_until_us;
 };
@@ -35,6 +42,7 @@ struct topic_admin_opts {
     bool is_orderly;              /* The group's consumeMessageOrderly. */
     bool commits_offsets;         /* The group is given offset 0 in each queue. */
     enum resizing resizing;
+    enum absence absence;
     void (*on_ready)(void *arg); /* It is called once, when all of that exists. */
     void *arg;
 };

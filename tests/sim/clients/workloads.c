@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "tests/lib/chance.h"
+#include "tests/sim/clients/dead_letter_reader.h"
 #include "tests/sim/clients/grpc_clients.h"
 #include "tests/sim/clients/lite_subscribers.h"
 #include "tests/sim/clients/orderly_clients.h"
@@ -176,6 +177,29 @@ static void plan_quota(struct workload *load)
     load->stall_us = 0; /* Nobody consumes. */
 }
 
+/* The group pulls, pops, pops in order or pops all lite topics, and is away for most of the run. */
+static void plan_absence(struct workload *load, enum absence absence)
+{
+    uint64_t way = rng_below(&load->w->rng, 4);
+    load->admin.absence = absence;
+    load->admin.is_orderly = way == 2;
+    load->start_clients = way == 0 ? start_retries : way < 3 ? start_pop : start_lite;
+    if (way == 3)
+        use_lite_topics(load, LITE_WILDCARD);
+    else /* Otherwise its first pop subscribes it. */
+        load->admin.commits_offsets = way == 0 || rng_chance(&load->w->rng, 0.5);
+}
+
+static void plan_stopped(struct workload *load)
+{
+    plan_absence(load, ABSENT_AT_TIMES);
+}
+
+static void plan_forgotten(struct workload *load)
+{
+    plan_absence(load, ABSENT_FOR_GOOD);
+}
+
 static const struct workload_kind {
     const char *name;
     void (*plan)(struct workload *load);
@@ -183,6 +207,7 @@ static const struct workload_kind {
     {"pop", plan_pop},         {"fifo", plan_fifo},       {"priority", plan_priority},
     {"resize", plan_resize},   {"lite", plan_lite},       {"grpc", plan_grpc},
     {"orderly", plan_orderly}, {"retries", plan_retries}, {"quota", plan_quota},
+    {"stopped", plan_stopped}, {"forgotten", plan_forgotten},
 };
 #define KINDS (sizeof kinds / sizeof kinds[0])
 
@@ -192,6 +217,7 @@ static void on_ready(void *arg)
 {
     struct workload *load = arg;
     load->start_clients(load);
+    dead_letter_reader_start(load->w, load->producer.topic);
     producer_start(load->w, &load->producer);
 }
 

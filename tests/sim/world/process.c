@@ -14,6 +14,7 @@
 struct worker_slot {
     struct loop *p;
     const char *name;
+    uint32_t overlap; /* So many jobs can take their time at once. They still run and end in their order. */
     struct worker *worker;
     struct job *ran, **ran_end; /* of which the loop has not heard, in order */
     uint64_t busy_until_us;
@@ -221,10 +222,11 @@ static void on_submit(void *arg)
     }
     if (s->busy_until_us < w->now_us)
         s->busy_until_us = w->now_us;
-    s->busy_until_us += took;
-    if (s->heard_us < s->busy_until_us)
-        s->heard_us = s->busy_until_us;
-    s->heard_us += rng_below(&w->rng, took);
+    uint64_t share = (took + s->overlap - 1) / s->overlap;
+    s->busy_until_us += share;
+    if (s->heard_us < s->busy_until_us + took - share)
+        s->heard_us = s->busy_until_us + took - share;
+    s->heard_us += rng_below(&w->rng, share);
     world_after(w, s->busy_until_us - w->now_us, on_job_run, s, s->p->life, 0);
     world_after(w, s->heard_us - w->now_us, on_job_done, s, s->p->life, 0);
 }
@@ -232,11 +234,11 @@ static void on_submit(void *arg)
 STAND_IN(worker_new);
 struct worker *__wrap_worker_new(struct loop *p, const char *name, uint32_t threads)
 {
-    (void)threads;
     ENSURE(p->worker_count < WORKERS_MAX);
     struct worker_slot *s = &p->workers[p->worker_count++];
+    /* One thread would never keep up with the prefetching of the archive. */
     *s = (struct worker_slot){
-        .p = p, .name = name, .worker = worker_new_manual(on_submit, s), .ran_end = &s->ran};
+        .p = p, .name = name, .overlap = strcmp(name, "fetch") == 0 ? threads : 1, .worker = worker_new_manual(on_submit, s), .ran_end = &s->ran};
     return s->worker;
 }
 

@@ -116,7 +116,8 @@ struct tunables {
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(expired_in_archive) X(clock_steps) \
     X(expired) X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
-    X(carried) X(carried_again) \
+    X(carried) X(carried_again) X(groups_stopped) X(groups_forgotten) X(owed_from_carried) X(owed_from_archive) \
+    X(old_dead_letters) \
     X(objects_put) X(objects_read) X(objects_deleted) X(store_faults) \
     X(snapshots_offered) X(snapshot_pieces) X(snapshots_installed) X(snapshots_cut) X(fetches_cut) X(installs_cut) \
     X(learners_added) X(learners_promoted) X(voters_removed) X(changes_refused) X(lists_cut) \
