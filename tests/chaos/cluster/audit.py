@@ -113,6 +113,8 @@ def check_messages(run):
     yield from messages.check_keys_have_values(run.ledger, found)
     for name, consumer in run.clients.consumers.items():
         yield from messages.check_delivered(run.ledger, name, consumer.is_orderly, consumer.last_error)
+        if name != "broadcaster":  # It has no offsets, and so expires.
+            yield from messages.check_owed(run.ledger, name, consumer.last_error)
     yield from messages.check_order_across_resizes(run.ledger, "puller")
     for group in run.state.holders("lite"):
         for name in LITE_TOPICS if run.state.setting(group, "lite", "message.type") else ():
@@ -133,6 +135,11 @@ def heal(run):
         run.take(step)
 
 
+def end_faults(run):
+    for _ in range(HEALING_ROUNDS):
+        heal(run)
+
+
 def audit(run):
     def check_all():
         run.compare_definitions(is_immediate=False)
@@ -141,8 +148,7 @@ def audit(run):
                 *check_served(run, accepting, first_number)]
 
     accepting = {}
-    for _ in range(HEALING_ROUNDS):
-        heal(run)
+    end_faults(run)
     first_number = len(run.ledger.messages)
     run.report(messages.check_keys_stay(run.ledger))
     run.eventually(run.check_access)
@@ -153,6 +159,8 @@ def audit(run):
     run.eventually(lambda: run.check_access(is_healed=True))
     run.servers.archive.put_back()
     run.state.flags -= ENDED_BY_AUDIT
+    if run.absent:
+        run.absent.read_a_little()
 
 
 def assume_audited(state):

@@ -14,10 +14,12 @@ from audit import assume_audited
 from manners import WITHOUT_EFFECT
 from model.state import State
 from operations import TABLE, access, restore, scaling, topics
+from operations.messages import SendBulk
 from script import History, Shape, Step
 
 FEATURE_SHARES = {"acl": 0.35, "threads": 0.4, "standbys": 0.25, "encrypted": 0.4, "longRetention": 0.5, "autoCreate": 0.5,
-                  "popper": 0.5, "broadcaster": 0.4, "timers": 0.4, "java": 0.1, "upgrade": 0.15, "clusterId": 0.3}
+                  "popper": 0.5, "broadcaster": 0.4, "timers": 0.4, "java": 0.1, "upgrade": 0.15, "clusterId": 0.3,
+                  "absent": 0.5}
 VOTERS = ((1,), (3,), (1, 1), (1, 1), (1, 1), (1, 1), (3, 1), (3, 3), (1, 1, 1))
 FAMILY_SHARE, ROW_SHARE, FAULT_SHARE, UNUSUAL_SHARE = 0.6, 0.65, 0.3, 0.25
 HEALING_WEIGHT = 0.3  # A fault should last for some steps.
@@ -61,6 +63,8 @@ def draw_shape(rng):
     features = tuple(name for name, share in FEATURE_SHARES.items() if rng.random() < share)
     if "acl" in features:  # The Java client has no key.
         features = tuple(name for name in features if name != "java")
+    if "upgrade" in features:  # The last release deletes what is owed.
+        features = tuple(name for name in features if name != "absent")
     return Shape(rng.choice(VOTERS), rng.choice(("none", "directory", "directory", "bucket")), features)
 
 
@@ -120,6 +124,11 @@ class Drawing:
         usual = row.weight * FAMILY_WEIGHTS.get(row.family, 1) * novelty
         return (usual + MISSING_PAIR_WEIGHT * self.gain(row, conditions) ** 2) * rarity * futility
 
+    def add_steps(self, operations):
+        for operation in operations:
+            operation.effect(self.state)
+            self.steps.append(operation.step)
+
     def add(self, rows, unusual_share=0):
         """Adds a step from one of these rows, if any is possible."""
         conditions = self.state.conditions()
@@ -132,9 +141,7 @@ class Drawing:
         operation = self.rng.choice(candidates[row])
         step = operation.step
         if (preparations := operation.preparations(self.state)) and self.rng.random() < PREPARED_SHARE:
-            for preparation in preparations:
-                preparation.effect(self.state)
-                self.steps.append(preparation.step)
+            self.add_steps(preparations)
         if row.manners and self.rng.random() < unusual_share:
             step = replace(step, manner=self.rng.choice(row.manners))
         if step.manner not in WITHOUT_EFFECT:
@@ -158,6 +165,8 @@ def draw(seed, length, commands, missing=()):
     for opening in creations, creations, creations, *([row] for row in accounts):
         drawing.add(opening)
     for number in range(1, length + 1):
+        if "absent" in drawing.state.features and number % STEPS_PER_AUDIT == 1:  # The later steps meet carried messages.
+            drawing.add_steps([SendBulk(), faults.PassTime(span="40d")])
         conditions = drawing.state.conditions()
         rows = [row for row in known if row in swarm or drawing.gain(row, conditions)]
         wants_fault = drawing.rng.random() < FAULT_SHARE

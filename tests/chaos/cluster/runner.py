@@ -11,7 +11,8 @@ from contextlib import nullcontext
 from pathlib import Path
 
 import manners
-from audit import audit
+from absent import AbsentGroups
+from audit import audit, end_faults
 from clients import Broadcaster, Clients, Popper, Puller
 from hang_guard import guard
 from java_client import JavaClient
@@ -41,6 +42,7 @@ class Run:
         self.servers = Servers(root, self.state)
         self.observer = Observer(self.servers)
         self.clients = Clients(self, (Puller, Broadcaster, Popper, JavaClient))
+        self.absent = AbsentGroups(self) if "absent" in self.state.features else None
         self.step_number, self.violations, self.taken = 0, [], []
         self.users_seen, self.queues_added_under_broadcaster = set(), set()
         self.backups, self.lost_files, self.neighbour = {}, [], None
@@ -50,6 +52,8 @@ class Run:
 
     def play(self):
         self.start()
+        if self.absent:
+            self.absent.subscribe_and_leave()
         for step in self.history.steps:
             self.step_number += 1
             if step.name == "audit":
@@ -59,6 +63,10 @@ class Run:
                 self.clients.producer.between_steps()
         if not any(message.is_acknowledged for message in self.ledger.messages):
             self.report([Violation("liveness/noMessages", "no send was acknowledged, so no message was checked")])
+        if self.absent:
+            end_faults(self)
+            self.servers.archive.put_back()
+            self.absent.come_back()
 
     def start(self):
         for number in NAMESERVERS:

@@ -13,7 +13,7 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-from ledger import AllowedLoss, Failure, Ledger
+from ledger import AllowedLoss, Failure, Ledger, Stream
 from machine import BIN, Machine, poll
 from schedule import MIB, NEARLY_FULL, Profile
 
@@ -22,7 +22,7 @@ sys.path.insert(0, str(TOP / "tests/system/lib"))
 from brokers import RAFT_STATUS, RUNTIME_INFO, Client, Refused, trusting  # noqa: E402
 from hang_guard import guard  # noqa: E402
 
-GROUP, TOPIC, QUEUES = "power", "orders", 5
+GROUP, TOPIC, QUEUES = "power", Stream.topic, 5
 NAMESRV = "127.0.0.1:20000"
 CLIENT_PORT, PEER_PORT, HTTP_PORT = 20100, 20200, 20300  # of n0; n1 and n2 have the next ones
 SPOOL_PORT, SPOOL_HTTP_PORT = 20700, 20699
@@ -108,12 +108,13 @@ class Cluster:
             "flushDiskType": "ASYNC_FLUSH" if self.profile.async_flush else "SYNC_FLUSH",
             "mappedFileSizeCommitLog": MIB,
             "logMaxBytes": self.profile.log_bytes,
-            "retainUnreadMessages": str(self.profile.retains_unread).lower(),
             # A burst takes a nearly full disk beyond 85 %, where the checker could not tell what may be deleted.
             "cleanFileForciblyEnable": str(self.profile != NEARLY_FULL).lower(),
             "cleanResourceInterval": 500,
             "offsetsGatherMs": 5,
         }
+        if not self.profile.retains_unread:
+            settings["retainUnreadMessages"] = "false"
         if self.profile.archives:
             settings |= {"archiveUrl": self.archive_url, "archiveKeyFile": self.root / "archive.keys"}
             settings |= {"archiveObjectBytes": MIB, "archiveIntervalMs": 2000, "archiveBackupIntervalMs": 200}

@@ -77,6 +77,9 @@ class Stream:
     queue: int
     strict: bool
     max_bytes: int
+    topic: str = "orders"
+    group: str = "auditors"
+    sent_to: str = ""  # the topic of its sends, if they reach `topic` as dead letters or as a light queue
     sent: list[Message] = field(default_factory=list)
     promised: set[int] = field(default_factory=set)
     read_up_to: int = 0  # the offset that the consumer group has last tried to commit

@@ -4,6 +4,7 @@ import contextlib
 import json
 import threading
 import time
+import zlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -16,7 +17,8 @@ from brokers import MAX_OFFSET, OFFSET_GET, OFFSET_PUT, RAFT_STATUS, SEND, Clien
 
 MIN_OFFSET, ROUTE = 31, 105
 OFFSET_MOVED, NO_OFFSET = 21, 22
-CONSUMER_GROUP = "auditors"
+TOOLS_GROUP = "TOOLS_CONSUMER"  # It is owed nothing.
+PAST_THE_LAST_RETRY = {"j": 17, "l": 16}
 PAUSE_S = 0.1  # between the sends of one producer
 REREAD = 30  # messages before the end of the last audit, at which a short one begins
 
@@ -40,9 +42,11 @@ class Producer:
                 self.client = self.connect(self.connections)
             with load.lock:
                 number = ledger.note_send(stream, time.monotonic())
-            properties = f"UNIQ_KEY\1{stream.queue:02X}{number:030X}\2TAGS\1{stream.name}\2"
+            properties = f"UNIQ_KEY\1{zlib.crc32(stream.name.encode()):08X}{number:024X}\2TAGS\1{stream.name}\2"
             properties += "LMQ_DURABILITY\1strict\2" * load.asks_strict(stream)
-            fields = {"a": "producers", "b": TOPIC, "c": "TBW102", "d": 4, "e": stream.queue, "f": 0, "h": 0, "j": 0}
+            properties += f"INNER_MULTI_DISPATCH\1{stream.topic}\2" * stream.topic.startswith("%LMQ%")
+            fields = {"a": "producers", "b": stream.sent_to or stream.topic, "c": "TBW102", "d": 4, "e": stream.queue}
+            fields |= {"f": 0, "h": 0} | (PAST_THE_LAST_RETRY if stream.topic.startswith("%DLQ%") else {"j": 0})
             answer = self.client.call(SEND, fields | {"g": int(time.time() * 1000), "i": properties}, stream.body(number))[0]
         except (OSError, Refused):
             self.close()
@@ -78,7 +82,7 @@ class Load:
         self.spooled = Stream("spooled", 2, strict=True, max_bytes=3000)
         self.bulk = Stream("bulk", 3, strict=True, max_bytes=400_000)
         self.watched = Stream("watched", 4, strict=self.default.strict, max_bytes=16)  # by consumers.py
-        self.audited_at = {stream.name: 0.0 for stream in self.streams()}
+        self.audited_at: dict[str, float] = {}
         self.spool_producer = Producer(self, self.spooled, self.connect_spool)
         self.producers = {s.name: Producer(self, s, self.connect_replica) for s in (self.strict, self.default, self.watched)}
         self.producers[self.spooled.name] = self.spool_producer
@@ -153,10 +157,10 @@ class Load:
 
     # ---- reading ----
 
-    def audit(self, whole: bool = False) -> None:
+    def audit(self, whole: bool = False, streams: list[Stream] | None = None) -> None:
         """Reads the end of each queue, or all of it, has the ledger check it, and commits the consumer group's offsets."""
         give_up = time.monotonic() + RECOVERY_S
-        streams = self.streams()
+        streams = list(streams or self.streams())
         while streams:
             leader = self.cluster.leader()
             try:
@@ -173,7 +177,7 @@ class Load:
         reread = 1 if stream is self.bulk else REREAD
         # After an allowed loss, new messages may have taken offsets that were read before.
         losses = self.cluster.ledger.allowed
-        whole = whole or any(loss.happened_at > self.audited_at[stream.name] for loss in losses[-1:])
+        whole = whole or any(loss.happened_at > self.audited_at.get(stream.name, 0) for loss in losses[-1:])
         reading = self.read(client, stream, 0 if whole else stream.read_up_to - reread)
         with self.lock:
             self.cluster.ledger.check(stream, reading)
@@ -182,21 +186,21 @@ class Load:
         stream.consumer_commit = None
         stream.read_up_to = reading.end
         sent_at = time.monotonic()
-        queue = {"consumerGroup": CONSUMER_GROUP, "topic": TOPIC, "queueId": stream.queue}
+        queue = {"consumerGroup": stream.group, "topic": stream.topic, "queueId": stream.queue}
         client.call(OFFSET_PUT, queue | {"commitOffset": reading.end})
         stream.consumer_commit = Message(sent_at, self.default.strict, stored_at=time.monotonic())
 
-    def read(self, client: Client, stream: Stream, start: int) -> Reading:
-        began_at = time.monotonic()
+    def read(self, client: Client, stream: Stream, start: int, as_tool: bool = False) -> Reading:
+        began_at, group = time.monotonic(), TOOLS_GROUP if as_tool else stream.group
         spool_is_empty = stream is self.spooled and self.cluster.spool_is_empty()
-        queue = {"topic": TOPIC, "queueId": stream.queue}
+        queue = {"topic": stream.topic, "queueId": stream.queue}
         first, end = (int(client.call(code, queue)[0]["offset"]) for code in (MIN_OFFSET, MAX_OFFSET))
         offset = start = min(max(first, start), end)
         bodies: dict[int, tuple[bytes, int]] = {}
         while offset < end:
             # After a change of history a seek is sent back once.
             count = min(end - offset, 256)
-            batch = self.pull(client, stream, offset, count) or self.pull(client, stream, offset, count)
+            batch = self.pull(client, stream, offset, count, group) or self.pull(client, stream, offset, count, group)
             if not batch or batch[0]["offset"] != offset:  # retention has moved on meanwhile, or the queue has a gap
                 first = int(client.call(MIN_OFFSET, queue)[0]["offset"])
                 if first <= offset:
@@ -211,9 +215,9 @@ class Load:
         log_end, consumer_offset = status["endPosition"], self.consumer_offset(client, stream)
         return Reading(began_at, time.monotonic(), first, start, end, bodies, log_end, consumer_offset, spool_is_empty)
 
-    def pull(self, client: Client, stream: Stream, offset: int, count: int) -> list[dict[str, Any]]:
+    def pull(self, client: Client, stream: Stream, offset: int, count: int, group: str) -> list[dict[str, Any]]:
         try:
-            return list(messages(client.pull(TOPIC, stream.queue, offset, count, group=CONSUMER_GROUP)[1]))
+            return list(messages(client.pull(stream.topic, stream.queue, offset, count, group=group)[1]))
         except Refused as refused:
             if refused.code != OFFSET_MOVED:
                 raise
@@ -221,7 +225,7 @@ class Load:
 
     def consumer_offset(self, client: Client, stream: Stream) -> int:
         try:
-            fields = {"consumerGroup": CONSUMER_GROUP, "topic": TOPIC, "queueId": stream.queue}
+            fields = {"consumerGroup": stream.group, "topic": stream.topic, "queueId": stream.queue}
             return int(client.call(OFFSET_GET, fields)[0]["offset"])
         except Refused as refused:
             if refused.code != NO_OFFSET:

@@ -23,6 +23,7 @@ from pathlib import Path
 
 import consumers
 import page
+from absent import OUTLIVED
 from machine import CUTFS, STEPPED_CLOCK
 from schedule import ARCHIVED, CUTS, LYING, NEARLY_FULL, PROCEDURES, Profile, Step, archive_steps, profile_of, schedule
 from timeline import Check, Timeline
@@ -37,6 +38,7 @@ PROMISES = {
     "Lost": "nothing acknowledged is lost, beyond what a command announced or ASYNC_FLUSH allows",
     "Wrong": "no message is damaged, stored twice, out of order or made up",
     "Skipped": "Java consumers that run on through all steps get every message that the cluster has",
+    "Unproven": "stopped and forgotten groups and old dead letters have outlived the log, and were compared",
     "Stuck": "every replica comes back by itself, and no process ends by itself",
     "CommandFailed": "every operating command succeeds, also after an interruption",
 }
@@ -47,6 +49,7 @@ class WorkerProcess:
         self, title: str, root: Path, profile: Profile, steps: list[Step], started_at: float, java: bool = False
     ) -> None:
         self.timeline, self.steps = Timeline(f"{title}: {profile}", started_at), steps
+        self.profile = profile
         self.process = subprocess.Popen(
             [*NAMESPACES, sys.executable, "-B", HERE / "worker.py"],
             stdin=subprocess.PIPE,
@@ -152,6 +155,9 @@ def judge(workers: list[WorkerProcess], liar: WorkerProcess, stopped: bool, java
     checks = []
     for kind, promise in PROMISES.items():
         remarks = [failure.remark for failure in failures if failure.name == kind]
+        if kind == "Unproven":
+            idle = [w for w in workers if w.profile.retains_unread and not w.timeline.counts[OUTLIVED]]
+            remarks += [f"{worker.timeline.title}: none was compared" for worker in idle]
         if java or kind != "Skipped":
             checks.append(Check(promise, not remarks, "; ".join(remarks)))
     noticed = liar.timeline.failures

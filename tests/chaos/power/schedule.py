@@ -13,22 +13,22 @@ class Profile:
 
     async_flush: bool
     closed: bool  # with TLS and access control
-    retains_unread: bool = False
+    retains_unread: bool = True  # the default; without it, no consumer group stays away
     disk_bytes: int = 32 * MIB
     log_bytes: int = 4 * MIB
     archives: bool = False
 
     def __str__(self) -> str:
         words = ["ASYNC_FLUSH" if self.async_flush else "SYNC_FLUSH", "TLS and access control" if self.closed else "open"]
-        words += ["retainUnreadMessages"] * self.retains_unread + ["an archive"] * self.archives
+        words += ["retainUnreadMessages=false"] * (not self.retains_unread) + ["an archive"] * self.archives
         return ", ".join([*words, f"{self.log_bytes // MIB} MiB of log on disks of {self.disk_bytes // MIB} MiB"])
 
 
 PROFILES = [
-    Profile(async_flush=False, closed=True, retains_unread=True),
+    Profile(async_flush=False, closed=True),
     Profile(async_flush=True, closed=False),
     Profile(async_flush=False, closed=False),
-    Profile(async_flush=True, closed=True, retains_unread=True),
+    Profile(async_flush=True, closed=True, retains_unread=False),
 ]
 
 # Large messages leave the end of each segment empty, so this log takes a little more than 80 % of the disk.

@@ -16,6 +16,7 @@ from collections import Counter
 from pathlib import Path
 
 import cuts
+from absent import AbsentGroups
 from cluster import RECOVERY_S, Cluster, Stuck
 from consumers import Consumers
 from ledger import Failure
@@ -74,16 +75,23 @@ class Worker:
     def take_steps(self, cluster: Cluster, load: Load) -> None:
         operator = Operator(cluster, load)
         load.await_acknowledgements(load.spooled, 1)
+        absent = AbsentGroups(cluster, load) if self.profile.retains_unread else None
         self.check_consumers()
         while self.done < len(self.steps) and not self.stopping.is_set():
             step, began_at = self.steps[self.done], time.monotonic()
             self.done += 1
             try:
+                if absent:
+                    absent.before_step(self.done)
                 self.take_step(step, cluster, load, operator)
             finally:
                 emit("step", at=began_at, end=time.monotonic(), kind=step.kind, clock=step.clock)
                 emit("counts", counts=self.counts + Counter(cluster.ledger.counts))
-        self.audit_each_replica(cluster, load)
+        if absent:
+            absent.outlast_the_log()
+        self.audit_each_replica(cluster, load, absent)
+        if absent:
+            absent.come_back()
         self.check_consumers()
 
     def check_consumers(self) -> None:
@@ -107,7 +115,7 @@ class Worker:
             with self.consumers.overtaken() if self.consumers and overtakes else contextlib.nullcontext():
                 operator.perform(step.kind, rng)
         cluster.recover()
-        load.audit()  # first, because with retainUnreadMessages sends may wait for it
+        load.audit()
         load.await_acknowledgements(load.strict, 1)
         if not is_cut or self.done % WHOLE_AUDIT_EVERY == 0:
             cluster.drain_spool()
@@ -115,7 +123,7 @@ class Worker:
         if step.kind in HISTORY_CHANGES or cluster.ledger.counts["lost as allowed"] > lost_before:
             self.check_consumers()
 
-    def audit_each_replica(self, cluster: Cluster, load: Load) -> None:
+    def audit_each_replica(self, cluster: Cluster, load: Load, absent: AbsentGroups | None) -> None:
         """Each replica leads once, so that its own files are read."""
         cluster.drain_spool()
         for replica in cluster.replicas:
@@ -129,6 +137,8 @@ class Worker:
             if not poll(leads, RECOVERY_S):
                 raise Stuck(f"{replica.name} does not take the lead within {RECOVERY_S} s: {cluster.readiness()}")
             load.audit(whole=True)
+            if absent:
+                absent.look()
 
 
 def main() -> None:

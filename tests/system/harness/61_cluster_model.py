@@ -9,7 +9,7 @@ sys.path.extend(str(Path(__file__).resolve().parents[2] / folder) for folder in 
 import brokers
 import manners
 from draw import CAUSES, ENABLES, draw
-from model import access, commands, health, liveness, messages, neighbours
+from model import access, commands, health, liveness, messages, neighbours, owed
 from model.state import CONDITIONS, DAY, HOUR, State
 from operations import TABLE
 from report import missing_pairs, possible_pairs, summarize
@@ -486,6 +486,29 @@ def kept_scripts_name_known_steps(_):
     assert {step.name for script in scripts for step in script.steps} - TABLE.keys() == {"audit"}
 
 
+def age_excuses_nothing_that_is_owed(_):
+    def verdict(numbers, topic="plain", **shape):
+        ledger = three_messages(topic)
+        ledger.delivered["puller"] = dict.fromkeys(numbers)
+        steps = [f"createTopic topic={topic} on=all", *["setRetention topic=kept time=1h"] * (topic == "kept")]
+        ledger.apply_policies(state_after(*steps, **shape), 100 * DAY)
+        assert not ledger.readable()
+        return kinds(messages.check_owed(ledger, "puller"))
+
+    assert verdict([0]) == verdict([0, 2]) == ["expiredUnread"]
+    assert verdict([0, 1, 2]) == verdict([2]) == verdict([0], "kept") == verdict([0], features=("upgrade",)) == []
+
+
+def absent_groups_get_everything(_):
+    def verdict(received, is_orderly=True):
+        return [violation.kind.split("/")[1] for violation in owed.check_arrived("g", [b"0", b"1"], received, is_orderly)]
+
+    assert verdict([b"0", b"0", b"1"]) == verdict([b"1", b"0"], is_orderly=False) == []
+    assert verdict([]) == verdict([b"1"]) == ["notDelivered"]
+    assert verdict([b"1", b"0"]) == verdict([b"0", b"1", b"2"], is_orderly=False) == ["wrongDelivery"]
+    assert [len(list(owed.check_carried(*case))) for case in ((False, 0), (False, 1), (True, 0))] == [1, 0, 0]
+
+
 TESTS = (lost_and_misplaced_messages, excuses_are_narrow, only_a_policy_expires, removed_queues,
          commands_do_too_little_or_too_much, forbidden_access, false_health, blocked_queues, the_model_follows_only_the_manual,
          drawing_and_shrinking, order_across_a_resize, lite_topics, steering, kept_scripts_name_known_steps,
@@ -498,5 +521,6 @@ TESTS = (lost_and_misplaced_messages, excuses_are_narrow, only_a_policy_expires,
          only_a_group_in_doubt_may_keep_a_deleted_topic, keys_are_followed_in_both_kinds_of_ordered_topic,
          a_message_of_an_unknown_group_has_the_shortest_retention, a_neighbours_values_have_no_excuse,
          a_neighbours_steps_change_nothing, messages_that_cross_to_a_neighbour, a_verified_backup_restores,
-         disks_that_go_back_keep_revocations, only_an_undefended_nameserver_is_spared)
+         disks_that_go_back_keep_revocations, only_an_undefended_nameserver_is_spared,
+         age_excuses_nothing_that_is_owed, absent_groups_get_everything)
 sys.exit(brokers.run([(test.__name__, test) for test in TESTS]))

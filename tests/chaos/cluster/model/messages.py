@@ -47,6 +47,7 @@ class Message:
     is_ordered: bool = True  # Timers, transactions and copies follow newer messages.
     commit: dict | None = None  # The request that ended its transaction.
     kept_until_s: float = 0
+    may_be_owed: bool = True  # No policy or command has ended the claims on it, although it may have expired.
     excuses: set = field(default_factory=set)
     not_for: dict = field(default_factory=dict)  # The excuses of single consumers.
 
@@ -125,6 +126,8 @@ class Ledger:
 
     def remove_queues(self, state, messages, discards):
         """A removal waits for every reader, and takes nothing that a policy keeps."""
+        for message in messages:
+            message.may_be_owed = False
         messages = [m for m in messages if not m.excuses]
         readers = {(name, m.topic) for name in state.consumers() for m in messages
                    if m.number in self.delivered[name] and m.number >= self.released_at.get((name, m.topic), 0)}
@@ -160,6 +163,10 @@ class Ledger:
                    and any(now_s - m.sent_s >= limits.get((group, m.topic), FOREVER) for group in m.groups)]
         for message in expired:
             message.excuses.add(Loss.EXPIRED)
+        # The last release keeps nothing, and an earlier state may lack a subscription.
+        is_unsure = "upgrade" in state.features or not state.flags.isdisjoint(("historyChanged", "storeCopied"))
+        for message in (m for m in self.messages if Loss.EXPIRED in m.excuses):
+            message.may_be_owed &= not is_unsure and not any(has_policy(state, g, message.topic) for g in message.groups)
         return [m for m in expired if m.is_acknowledged and len(m.excuses) == 1]
 
 
@@ -224,6 +231,19 @@ def check_delivered(ledger, consumer, is_orderly, remark=""):
     if is_orderly:
         owed = [number for number in delivered if ledger.messages[number].must_reach(consumer)]
         yield from violation(f"outOfOrder/{consumer}", overtaken(ledger, owed))
+
+
+def check_owed(ledger, consumer, remark=""):
+    """Rule 7. A group that has got a message of a queue gets the later ones, however old they have become meanwhile."""
+    begun, missing = set(), []
+    for m in ledger.messages:
+        if not (m.is_acknowledged and m.is_ordered and m.queue and m.queue[0] != "logical" and m.excuses <= {Loss.EXPIRED}):
+            continue
+        if m.number in ledger.delivered[consumer]:
+            begun.add((m.topic, m.queue))
+        elif m.excuses and m.may_be_owed and consumer not in m.not_for and (m.topic, m.queue) in begun:
+            missing.append(m)
+    yield from violation(f"expiredUnread/{consumer}", missing, remark)
 
 
 def check_order_across_resizes(ledger, consumer):

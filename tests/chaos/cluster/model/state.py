@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from .commands import Definitions
+from .owed import HOST
 
 MINUTE, HOUR, DAY = 60, 3600, 86400
 FOREVER = float("inf")
@@ -81,6 +82,9 @@ class State:
         self.groups[name] = Group([f"{name}{number}" for number in range(voters)], has_archive=has_archive)
         self.definitions.put([name], "Broker:settings", self.file_settings())
         return name
+
+    def may_remove(self, name):
+        return name != HOST or "absent" not in self.features
 
     def remove_group(self, name):
         self.stopped -= set(self.replicas(name))

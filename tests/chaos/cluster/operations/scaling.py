@@ -132,6 +132,9 @@ class RetireGroup(Operation):
     def choices(state):
         return {"group": state.running(), "discard": YES_OR_NO}
 
+    def is_possible(self, state):
+        return state.may_remove(self.group)
+
     def preparations(self, state):
         waits = [step for name in ("startConsumers", "awaitTimers") for step in TABLE[name].candidates(state, state.conditions())]
         return spread_topics(state, self.group) + waits
@@ -241,6 +244,9 @@ class GiveUpGroup(Procedure):
     def choices(state):
         return {"group": state.down() if len(state.down()) == 1 and state.current() == state.running() else ()}
 
+    def is_possible(self, state):
+        return state.may_remove(self.group)
+
     def perform(self, run):
         self.operate(run)
         run.dismiss(self.group)
@@ -282,6 +288,11 @@ class EqualizeGroups(Operation):
 
     def effect(self, state):
         for heir in set(state.groups) - {self.source}:
+            for key in state.file_settings():
+                if key == "fileReservedTime" or state.groups[heir].has_archive:
+                    state.definitions.inherit(heir, [self.source], "Broker:settings", key)
+                else:
+                    state.definitions.forget([heir], "Broker:settings", key)
             for name in state.definitions.names(*SHARED_KINDS):
                 if name.startswith("Quota") and not {heir, self.source} <= set(state.holders(name.rpartition(":")[2])):
                     state.definitions.forget([heir], name)  # A group without the topic need not have its quota.
