@@ -225,6 +225,13 @@ static void find_holders(struct deleter *d)
 
 /* ---- what is owed ---- */
 
+static struct unread_query query_of_losses(const struct deleter *d)
+{
+    return (struct unread_query){.expired = d->plan.expired,
+                                 .least_claim = d->keeps_unread ? CLAIM_TRIAL : CLAIM_NONE,
+                                 .spared_claim = d->keeps_unread ? d->least_claim : CLAIM_NONE};
+}
+
 static void on_trimmed(void *arg, int rc)
 {
     struct deleter *d = arg;
@@ -236,20 +243,31 @@ static void on_trimmed(void *arg, int rc)
         end(d, rc);
         return;
     }
-    survey(d,
-           &(struct unread_query){.expired = d->plan.expired,
-                                  .lost_from = d->led.reported_to,
-                                  .lost_before = deletes_log ? d->order.before : 0,
-                                  .cuts = d->cuts,
-                                  .covers_log = deletes_log,
-                                  .least_claim = d->keeps_unread ? CLAIM_TRIAL : CLAIM_NONE,
-                                  .spared_claim = d->keeps_unread ? d->least_claim : CLAIM_NONE},
-           delete_log);
+    struct unread_query query = query_of_losses(d);
+    query.lost_from = d->led.reported_to;
+    query.lost_before = deletes_log ? d->order.before : 0;
+    query.cuts = d->cuts;
+    query.covers_log = deletes_log;
+    survey(d, &query, delete_log);
 }
 
+static void on_held_rows_counted(struct deleter *d)
+{
+    report_log_losses(&d->unread, cause_of(d));
+    report_count_losses(d->parts.report, &d->unread, clock_wall_ms());
+    trimmer_start(d->trimmer, &d->order, &d->cuts);
+}
+
+/* Rows of light queues that have outlived the log go with the trim, so those that are given up are counted first. */
 static void trim(struct deleter *d)
 {
-    trimmer_start(d->trimmer, &d->order, &d->cuts);
+    struct unread_query query = query_of_losses(d);
+    query.lost_before = d->order.begin;
+    query.is_light_only = true;
+    if (d->measured.hold_count > 0 && query.spared_claim != CLAIM_TRIAL)
+        survey(d, &query, on_held_rows_counted);
+    else
+        trimmer_start(d->trimmer, &d->order, &d->cuts);
 }
 
 /* On the carrier's thread. */

@@ -219,6 +219,8 @@ static bool is_archived(const struct unread_survey *s, const struct topic *t)
 static bool concerns(const struct unread_survey *s, const struct topic *t)
 {
     const struct unread_query *q = &s->query;
+    if (q->is_light_only)
+        return false;
     if (q->owed)
         return !expiry_has_own_time(t);
     /* What the log forgets of an archived topic is not lost. */

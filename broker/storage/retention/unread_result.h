@@ -26,6 +26,7 @@ struct unread_query {
      * expired messages, and the other positions are 0. */
     struct cut *cuts;
     bool covers_log;        /* The topics without a cut are looked at too, by the positions. */
+    bool is_light_only;     /* Only light queues and lite topics are looked at. */
     dl_pos_t lost_from;     /* Losses of the log before it have been counted earlier. */
     enum claim least_claim; /* A group with a weaker claim is no reader. */
     /* Unless it is CLAIM_NONE, light queues lose nothing for such a claim or a stronger one. */

@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import light_client
 import mqadmin
 import owing
 from archives import SEEK_TIME, SEND_BACK, Unarchived, bounds, make_topic
@@ -131,12 +132,14 @@ def a_topics_own_retention_is_a_hard_limit(root):
 
 def the_setting_gives_rocketmqs_behaviour(root):
     group, _ = leave_orders(Unarchived(root))
+    light_client.send(group.client, "Devices", b"unread", "%LMQ%a")
+    group.client.pull("%LMQ%a", 0, 0, group="mqtt")
     turn_over(group)
     group.client.put("Orders", b"later")
     group.client.call(UPDATE_CONFIG, body=b"retainUnreadMessages=false")
     turn_over(group)
     assert bounds(group.client, "Orders") == (7, 7) and carried_bytes(group) == 0
-    assert losses(group) == {"billing": 7}
+    assert losses(group) == {"billing": 7, "mqtt": 1}
 
 
 def carried_messages_are_backed_up_and_exported(root):
