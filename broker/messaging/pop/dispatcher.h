@@ -34,6 +34,9 @@ struct pop {
     uint64_t attempt_id;   /* See attempt_id.h. It is 0 if there is nothing to repeat. */
     bool fifo, from_first;
     bool leaves_order_open; /* The request does not say whether it is FIFO. */
+    /* It is FIFO only because of its topic. Its consumer may work on a batch in parallel, so a batch has at most one
+     * message of each key. */
+    bool is_order_imposed;
     bool has_waited;
     bool was_woken; /* Its current round was begun because there seemed to be work. */
 };
@@ -64,7 +67,7 @@ struct dispatcher {
     bool is_backing_off;          /* It serves only `arrived` until its timer fires. */
     bool is_building;             /* A round waits for the disk or for an SQL filter. */
     /* These are cached from policy.h, with the sum of the table versions that they were read from. */
-    bool is_ordered;
+    bool is_ordered, is_fifo_topic;
     uint32_t priority_percent;
     uint64_t policy_version;
     struct timer timer;

@@ -61,14 +61,24 @@ uint32_t policy_retry_delay_ms(const struct group *group, uint32_t attempt)
     return (uint32_t)delay_ms;
 }
 
-uint32_t policy_priority_percent(const struct group *group, const struct topic *topic)
+static bool has_type(const struct topic *topic, const char *type)
 {
     struct json_doc *doc = parse(topic->attributes);
-    bool has_priorities = doc && str_is(json_get_str(json_root(doc), ATTR_MESSAGE_TYPE), "PRIORITY");
+    bool has = doc && str_is(json_get_str(json_root(doc), ATTR_MESSAGE_TYPE), type);
     json_free(doc);
-    if (!has_priorities)
+    return has;
+}
+
+bool policy_is_fifo(const struct topic *topic)
+{
+    return has_type(topic, "FIFO");
+}
+
+uint32_t policy_priority_percent(const struct group *group, const struct topic *topic)
+{
+    if (!has_type(topic, "PRIORITY"))
         return 0;
-    doc = parse(group->config_json);
+    struct json_doc *doc = parse(group->config_json);
     const struct json *attributes = doc ? json_get(json_root(doc), "attributes") : NULL;
     /* Earlier releases stored an attribute with its sign. */
     int64_t percent = json_get_i64(attributes, model_name(ROW_PRIORITY_FACTOR),

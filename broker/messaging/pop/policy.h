@@ -20,6 +20,8 @@ uint32_t policy_retry_delay_ms(const struct group *group, uint32_t attempt);
 /* Returns the percentage of the group's pops that take the highest priority first: the group's priority.factor, 100 by
  * default, or 0 if the topic's message.type is not PRIORITY. */
 uint32_t policy_priority_percent(const struct group *group, const struct topic *topic);
+/* Returns true if the topic's message.type is FIFO. Every group then pops it in the order of each key. */
+bool policy_is_fifo(const struct topic *topic);
 /* Returns the group's consumeMessageOrderly. */
 bool policy_is_ordered(const struct group *group);
 

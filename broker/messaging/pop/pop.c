@@ -135,6 +135,7 @@ static void update_policy(struct dispatcher *d)
     d->policy_version = version;
     d->priority_percent = policy_priority_percent(group, dispatcher_topic(d));
     d->is_ordered = policy_is_ordered(group);
+    d->is_fifo_topic = policy_is_fifo(dispatcher_topic(d));
 }
 
 static bool goes_by_priority(const struct pop *pop)
@@ -155,18 +156,20 @@ static void on_round_built(struct round *round)
     dispatcher_schedule(d);
 }
 
-/* A push consumer whose group is not orderly works on a batch in parallel, so it gets one message at a time. The topic
- * may have become ordered while the pop waited. */
+/* Makes a pop FIFO if its topic demands that. The topic may have changed while the pop waited. */
 static void follow_topic_order(struct pop *pop)
 {
-    const struct front *f = pop->dispatcher->pops->f;
-    if (!pop->leaves_order_open || pop->fifo)
+    struct dispatcher *d = pop->dispatcher;
+    const struct front *f = d->pops->f;
+    if (pop->fifo || pop->kind == POP_PEEK)
         return;
-    struct front_event e = {EVENT_KEEPS_ORDER, .queue.topic = dispatcher_topic(pop->dispatcher)};
-    f->raise(f, &e);
-    if (e.yes) {
-        pop->fifo = true;
-        pop->count_max = 1;
+    update_policy(d);
+    struct front_event e = {EVENT_KEEPS_ORDER, .queue.topic = dispatcher_topic(d)};
+    if (!d->is_fifo_topic && pop->leaves_order_open)
+        f->raise(f, &e);
+    if (d->is_fifo_topic || e.yes) {
+        pop->fifo = pop->is_order_imposed = true;
+        pop->count_max = MIN(pop->count_max, POP_MESSAGES_MAX);
     }
 }
 
@@ -305,6 +308,7 @@ static struct pop *pop_new(struct pops *pops, const struct request *req, const s
         .fifo = fifo,
         .leaves_order_open = request->kind == POP_TAKE && request->order == POP_ORDER_OF_GROUP,
         .from_first = request->from_first};
+    follow_topic_order(pop);
     if (request->kind == POP_TAKE)
         pop->filter_id = group_filters_note(&d->filters, filter, request->expression,
                                             client_of(pop->request, request), false);

@@ -186,5 +186,5 @@ bool first_use_bind_group(const struct request *req, const struct group *group)
 
 bool first_use_keeps_order(const struct front *f, const struct topic *topic)
 {
-    return is_on(f->settings) && (topic->order || has_attribute(topic, "\"" ATTR_MESSAGE_TYPE "\":\"FIFO\""));
+    return is_on(f->settings) && topic->order;
 }

@@ -23,7 +23,7 @@ bool first_use_prepare_send(const struct request *req, struct str topic, struct 
 /* Makes the request's FIELD_LITE_PARENT a lite topic, and binds the group to it unless that is bound already. */
 bool first_use_bind_group(const struct request *req, const struct group *group);
 
-/* Returns true if the topic is popped in order even by groups that do not ask for it. */
+/* Returns true if the topic is marked as ordered, which then counts like the type FIFO. */
 bool first_use_keeps_order(const struct front *f, const struct topic *topic);
 
 #endif

@@ -69,16 +69,17 @@ static bool list_offsets(const struct buf *body, struct offset_lists *lists)
     return true;
 }
 
-/* Java's consumer acknowledges a failed message that has its maxReconsumeTimes and is over four hours old. Told one
- * less than its default, it asks for a retry instead, and the group's own limit makes the message a dead letter. */
+/* Java's consumer acknowledges a message beyond its maxReconsumeTimes unseen, and one that has reached them if it fails
+ * and is over four hours old. So it is never told that much, and the group's own limit makes the dead letters. */
 static void keep_below_java_limit(struct buf *body)
 {
     int64_t born_before_ms = (int64_t)clock_wall_ms() - JAVA_OLD_MS;
     struct message m;
     for (uint32_t at = 0; at < body->len; at += m.total_size) {
         ENSURE(message_decode(body->data + at, body->len - at, false, &m) == 0);
-        if (m.reconsume_times >= JAVA_RECONSUME_MAX && (int64_t)m.born_ms < born_before_ms)
-            pop_set_reconsume_times(body, &m, JAVA_RECONSUME_MAX - 1);
+        int32_t max = (int64_t)m.born_ms < born_before_ms ? JAVA_RECONSUME_MAX - 1 : JAVA_RECONSUME_MAX;
+        if (m.reconsume_times > max)
+            pop_set_reconsume_times(body, &m, max);
     }
 }
 
@@ -97,7 +98,7 @@ static void answer(struct pending *p, const struct pop_result *r, bool has_lists
     remoting_put_i64(&out, "invisibleTime", r->invisible_ms);
     remoting_put_i64(&out, "reviveQid", r->fifo ? POP_FIFO_REVIVE_QID : revive_qid);
     remoting_put_i64(&out, "restNum", (int64_t)r->remaining);
-    if (r->kind == POP_TAKE && !r->fifo && r->messages && p->reply.library.language == LANG_JAVA)
+    if (has_lists && !r->fifo && r->messages && p->reply.library.language == LANG_JAVA)
         keep_below_java_limit(r->messages);
     if (has_lists && r->messages && list_offsets(r->messages, &lists)) {
         remoting_put_str(&out, "startOffsetInfo", (struct str){lists.starts, lists.starts_len});

@@ -54,7 +54,6 @@ SENDS = st.builds(
 JOINS = st.builds(
     steps.Join,
     client=weighted({"pop": 3, "pull": 2, "simple": 2, "push": 2}),
-    ordered=weighted({True: 5, False: 1}),
     filter=weighted({"*": 10, "a": 1, "a || 标签": 1, "n > 2": 1}),
     retries=weighted({16: 3, 1: 1, 0: 1}),
     batch=weighted({32: 4, 1: 1, 2: 2, 3: 1}),

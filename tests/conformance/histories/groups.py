@@ -38,7 +38,7 @@ class Group:
     def __init__(self, history, name, join):
         self.history, self.check, self.name, self.join = history, history.check, name, join
         self.lite = history.topic.type == "LITE" and join.client in ("simple", "push")
-        self.ordered = self.lite or (history.topic.type == "FIFO" and join.ordered and join.client != "pull")
+        self.ordered = self.lite or (history.topic.type == "FIFO" and join.client != "pull")
         self.client, self.enabled = join.client, True
         self.lost, self.lost_id = Pair([], []), None
         self.failed = set()  # The numbers of messages that must come again.

@@ -63,7 +63,6 @@ class Join:
     """Creates a group with one consumer. Later steps name a group by its index, modulo the number of groups."""
 
     client: str = "pop"  # Also "pull", and gRPC's "simple" and "push".
-    ordered: bool = True  # On a FIFO topic.
     filter: str = "*"
     retries: int = 16
     batch: int = 32

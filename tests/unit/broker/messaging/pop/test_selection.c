@@ -3,6 +3,7 @@
     MODULE_resizer, MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/harvest.h"
 #include "broker/messaging/pop/dispatcher.h"
+#include "common/protocol/grpc_fields.h"
 #include "tests/unit/broker/messaging/pop/clocked_pops.h"
 
 #define PRIORITY(p) PROP_PRIORITY "\1" p "\2"
@@ -106,6 +107,32 @@ START_TEST(earlier_deliveries_are_added_to_the_stored_count)
     pops("body''", "1", PLAIN);
     nack_all(POPPED);
     pops("body'''", "1", PLAIN);
+}
+END_TEST
+
+/* The count is stored, as in a dead letter, or has grown with each delivery. Java acknowledges more than 16 unseen. */
+START_TEST(java_is_never_told_of_more_deliveries_than_it_accepts)
+{
+    static const struct {
+        int language;
+        const char *field;
+        uint64_t age_ms;
+        int stored, told, told_next;
+    } rows[] = {{LANG_JAVA, "none", 0, 15, 15, 16},           {LANG_JAVA, "none", 0, 16, 16, 16},
+                {LANG_JAVA, "none", 0, 40, 16, 16},           {LANG_JAVA, "none", 4 * HOUR_MS, 14, 14, 15},
+                {LANG_JAVA, "none", 4 * HOUR_MS, 16, 15, 15}, {LANG_JAVA, "order", 0, 16, 16, 17},
+                {LANG_JAVA, FIELD_GRPC, 0, 16, 16, 17},       {LANG_OTHER, "none", 0, 16, 16, 17}};
+    succeeds(call(SEND_MESSAGE, SEND_FIELDS("T", "0", ""), "reconsumeTimes", text(rows[_i / 2].stored),
+                  "bornTimestamp", text(clock_wall_ms() - rows[_i / 2].age_ms)));
+    create_topic("T", 4, _i % 2 ? "+message.type=FIFO" : "");
+    for (int32_t opaque = HELD; opaque < HELD + 2; opaque++) {
+        rig.language = rows[_i / 2].language;
+        pop_now(opaque, "1", PLAIN, rows[_i / 2].field, "true");
+        ck_assert_int_eq(popped(opaque, 0).reconsume_times,
+                         opaque == HELD ? rows[_i / 2].told : rows[_i / 2].told_next);
+        rig.language = LANG_OTHER;
+        nack_all(opaque);
+    }
 }
 END_TEST
 
@@ -326,6 +353,33 @@ START_TEST(a_suspended_message_takes_no_new_one_of_its_key_along)
 }
 END_TEST
 
+/* The pop leaves the order to its group, which is not orderly, or declines it. */
+START_TEST(a_fifo_topic_gives_any_group_one_message_of_a_key_at_a_time)
+{
+    const char *field = _i ? "order" : "none";
+    create_topic("T", 4, "+message.type=FIFO");
+    put_each("abc", KEY("k"));
+    put_each("xy", KEY("other"));
+    pops("a x", "32", field, "false");
+    ck_assert_int_eq(rig_number(POPPED, "reviveQid"), 0);
+    struct pop_handle a = handle_of(POPPED, 0), x = handle_of(POPPED, 1);
+    pops("", "32", field, "false");
+    nack(a);
+    ack(RC_SUCCESS, x);
+    pops("a' y", "32", field, "false");
+    ack(RC_SUCCESS, handle_of(POPPED, 0));
+    pops("b", "32", field, "false");
+}
+END_TEST
+
+START_TEST(a_fifo_topic_gives_an_orderly_consumer_whole_runs_of_a_key)
+{
+    create_topic("T", 4, "+message.type=FIFO");
+    put_each("abc", KEY("k"));
+    pops("a b c", "32", FIFO);
+}
+END_TEST
+
 START_TEST(a_changed_group_or_topic_applies_to_the_next_pop)
 {
     put_each("ab", KEY("k"));
@@ -413,6 +467,7 @@ int main(void)
     tcase_add_test(tc, a_small_read_goes_on_while_a_large_one_has_no_room);
     tcase_add_test(tc, each_delivery_has_a_later_pop_time_also_within_a_millisecond);
     tcase_add_test(tc, earlier_deliveries_are_added_to_the_stored_count);
+    tcase_add_loop_test(tc, java_is_never_told_of_more_deliveries_than_it_accepts, 0, 16);
     tcase_add_test(tc, a_last_attempt_is_delivered_alone);
     tcase_add_test(tc, a_last_attempt_does_not_join_other_messages);
     tcase_add_test(tc, a_pop_passes_a_long_run_that_its_filter_drops);
@@ -427,6 +482,8 @@ int main(void)
     tcase_add_test(tc, a_key_is_busy_before_its_lease_is_committed);
     tcase_add_test(tc, the_retries_of_several_keys_come_in_the_order_of_the_queue);
     tcase_add_test(tc, a_suspended_message_takes_no_new_one_of_its_key_along);
+    tcase_add_loop_test(tc, a_fifo_topic_gives_any_group_one_message_of_a_key_at_a_time, 0, 2);
+    tcase_add_test(tc, a_fifo_topic_gives_an_orderly_consumer_whole_runs_of_a_key);
     tcase_add_test(tc, a_changed_group_or_topic_applies_to_the_next_pop);
     tcase_add_test(tc, by_priority_a_new_message_passes_a_lower_retry_and_the_group_starts_everywhere);
     tcase_add_test(tc, a_lost_response_is_repeated_from_all_its_queues_while_it_is_invisible);
