@@ -265,6 +265,8 @@ static bool find_delay(struct send *s, const struct known_properties *properties
         return true;
     if (delay_read(s->sending->delays, s->f->settings->timer_max_s, properties, s->m.store_ms, delay, &err))
         return send_refuse(s, RC_MESSAGE_ILLEGAL, "%s", err.text);
+    if (delay->due_ms == 0 && !half && !s->in.is_reply)
+        delay->due_ms = delay_overdue_ms(s->f->state, properties, s->m.store_ms);
     if (half && s->in.group.len > GROUP_NAME_MAX)
         return send_refuse(s, RC_MESSAGE_ILLEGAL, "the producer group of a transaction: %s", GROUP_NAME_RULE);
     /* All members must know such messages. The first programs of level 2 know no transactions. */

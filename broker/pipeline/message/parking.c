@@ -15,6 +15,8 @@
 /* Java's clients look for it when they are asked what became of a transaction. */
 #define TRANSACTION_ID  "__transactionId__"
 #define UNIQUE_NAME_MAX 256u
+#define UNAPPLIED_MS \
+    10000u /* For so long after its time, a timer may be in the log and not yet in the state. */
 
 /* ---- levels ---- */
 
@@ -115,6 +117,20 @@ int delay_read(const struct delay_levels *levels, int64_t timer_max_s,
     if (out->due_ms <= now_ms)
         out->due_ms = 0;
     return 0;
+}
+
+uint64_t delay_overdue_ms(const struct state *state, const struct known_properties *properties,
+                          uint64_t now_ms)
+{
+    /* A message for a light queue cannot wait, and one with a priority would lose it. */
+    bool may_wait = state_level(state) >= LEVEL_AGENDA && !known_has(properties, KNOWN_PRIORITY) &&
+                    !known_has(properties, KNOWN_DISPATCH) && !known_has(properties, KNOWN_LITE_TOPIC);
+    uint64_t due_ms;
+    if (!may_wait || timer_read(properties, now_ms, &due_ms, NULL) != 0)
+        return 0;
+    struct due first;
+    bool is_recent = known_has(properties, KNOWN_TIMER_DELIVER_MS) && due_ms + UNAPPLIED_MS > now_ms;
+    return is_recent || (state_agenda(state, &first, 1) > 0 && first.due_ms <= due_ms) ? due_ms : 0;
 }
 
 bool delay_is_relative(const struct message *parked)

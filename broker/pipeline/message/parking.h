@@ -9,7 +9,7 @@
  *   TRAN_MSG=true         --> RMQ_SYS_TRANS_HALF_TOPIC, 0    REAL_TOPIC=Orders REAL_QID=1
  *
  * When it is due it is stored again in its own queue. DELAY and the others stay among its properties, for consumers to
- * see: a retry has the DELAY with which it came, a timer the time in TIMER_OUT_MS. Pure functions.
+ * see: a retry has the DELAY with which it came, a timer the time in TIMER_OUT_MS.
  */
 #ifndef BROKER_FRONT_PARKING_H
 #define BROKER_FRONT_PARKING_H
@@ -41,6 +41,10 @@ static inline bool delay_is_named(const struct known_properties *properties)
 int delay_read(const struct delay_levels *levels, int64_t timer_max_s,
                const struct known_properties *properties, uint64_t now_ms, struct delay *out,
                struct err *err) MUSTCHECK;
+/* For a message that delay_read would deliver at once. Returns its time, which has passed, if it must be parked all the
+ * same, because timers that are due no later may still wait. Otherwise it returns 0. */
+uint64_t delay_overdue_ms(const struct state *state, const struct known_properties *properties,
+                          uint64_t now_ms);
 /* Returns true if the sender of a parked message asked for a duration, and false if for a point in time. */
 bool delay_is_relative(const struct message *parked);
 /* A level of this number, from 1 on; greater ones are the last. */

@@ -102,6 +102,8 @@ static void deliver(const struct send_handlers *handlers, struct pending *p, con
     known_properties_read(&known, m.properties);
     if (delay_read(handlers->delays, f->settings->timer_max_s, &known, m.store_ms, &delay, NULL) != 0)
         delay.due_ms = 0;
+    else if (delay.due_ms == 0 && t && delay_is_named(&known))
+        delay.due_ms = delay_overdue_ms(f->state, &known, m.store_ms);
     if (delay.due_ms == 0 || !t || !t->static_topic) /* A parked message keeps its logical queue. */
         fit_queue(&m, t, gate_role(f->gate)->term);
     if (delay.due_ms > 0)

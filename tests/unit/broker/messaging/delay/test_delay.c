@@ -183,6 +183,49 @@ static void send_with(int32_t opaque, const char *properties)
     rig_expect(opaque, RC_SUCCESS);
 }
 
+static void ask_for_time(int32_t opaque, uint64_t due_ms)
+{
+    char properties[96];
+    snprintf(properties, sizeof properties, "KEYS\1%d\2TIMER_DELIVER_MS\1%llu\2", opaque,
+             (unsigned long long)due_ms);
+    rig_ask(opaque, SEND_MESSAGE, SEND_FIELDS("T", "2", properties));
+}
+
+/* The first timer is not applied yet when the second comes, or it is due before one that has no delay. */
+START_TEST(a_time_that_has_passed_waits_behind_the_timers_of_that_time)
+{
+    pause_clock();
+    uint64_t due_ms = clock_wall_ms() + 5;
+    ask_for_time(1, due_ms);
+    if (_i)
+        rig_settle();
+    advance_clock(5);
+    if (_i)
+        rig_ask(2, SEND_MESSAGE, SEND_FIELDS("T", "2", "TIMER_DELAY_MS\0010\2"));
+    else
+        ask_for_time(2, due_ms);
+    resume_clock();
+    rig_settle_until(rig_end_of("T", 2) == 2);
+    rig_ask(3, PULL_MESSAGE, PULL_FIELDS("T", "2", "0", "4", "*"));
+    rig_settle();
+    struct str body = rig_answer(3)->body;
+    struct message m;
+    ck_assert_int_eq(message_decode((const uint8_t *)body.p, body.len, true, &m), 0);
+    ck_assert(str_is(message_property(m.properties, "KEYS"), "1"));
+}
+END_TEST
+
+START_TEST(a_time_long_past_waits_for_no_later_timer)
+{
+    ask_for_time(1, clock_wall_ms() + 3600000);
+    rig_settle();
+    ask_for_time(2, clock_wall_ms() - 60000);
+    rig_settle();
+    ck_assert_uint_eq(rig_end_of("T", 2), 1);
+    ck_assert_uint_eq(rig_end_of(TOPIC_TIMERS, 0), 1);
+}
+END_TEST
+
 START_TEST(delivered_when_due_and_not_before)
 {
     uint64_t begin_ms = clock_wall_ms();
@@ -747,6 +790,8 @@ int main(void)
     tcase_add_test(t, parked_and_back);
     tcase_add_test(t, handles);
     tcase_add_test(t, delivered_when_due_and_not_before);
+    tcase_add_loop_test(t, a_time_that_has_passed_waits_behind_the_timers_of_that_time, 0, 2);
+    tcase_add_test(t, a_time_long_past_waits_for_no_later_timer);
     tcase_add_test(t, lost_and_not_early);
     tcase_add_test(t, delivered_to_fewer_queues);
     tcase_add_test(t, delivered_by_the_next_leader);
