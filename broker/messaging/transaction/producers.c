@@ -39,10 +39,15 @@ static struct producer_identity identity_of(const union addr *address, struct st
                                       .host = addr_v4(address).sin_addr.s_addr};
 }
 
+struct producer_identity producers_identify(const struct clients *clients, const struct pending *request)
+{
+    const char *id = request->relayed_here ? request->client_id : clients_id_of(clients, request->handle.id);
+    return identity_of(&request->client, str_of(id));
+}
+
 uint64_t producers_mark(const struct clients *clients, const struct pending *send)
 {
-    const char *id = send->relayed_here ? send->client_id : clients_id_of(clients, send->handle.id);
-    struct producer_identity identity = identity_of(&send->client, str_of(id));
+    struct producer_identity identity = producers_identify(clients, send);
     return MARK_PRESENT | (send->relayed_here ? MARK_FORWARDED : 0) |
            (uint64_t)identity.client_id << DIGEST_BITS | identity.address;
 }

@@ -38,6 +38,8 @@ struct producer_list {
     uint32_t count, cap;
 };
 
+/* Returns the connection on which a request has come, also to another replica. */
+struct producer_identity producers_identify(const struct clients *clients, const struct pending *request);
 /* Returns the value of prepared_offset for the half message that `send` brings. */
 uint64_t producers_mark(const struct clients *clients, const struct pending *send);
 struct sender producers_read_mark(const struct message *half);

@@ -6,6 +6,7 @@
 #include "broker/messaging/transaction/elsewhere.h"
 #include "broker/messaging/transaction/questions.h"
 #include "broker/pipeline/admission/admission.h"
+#include "broker/pipeline/message/parking.h"
 #include "broker/state/base/hash.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
@@ -129,6 +130,17 @@ static enum rank rank_of(const struct recipients *r, const struct producer_ident
     if (who->client_id != 0 && is_noted(r, client_key(subject.any_topic, who)))
         return is_noted(r, client_key(subject.this_topic, who)) ? SAME_TOPIC : OTHER_TOPICS;
     return is_same_host ? SAME_HOST : UNRELATED;
+}
+
+bool recipients_is_stranger(const struct recipients *r, const struct pending *answer, struct str group,
+                            const struct message *half)
+{
+    struct message m = *half;
+    if (!unpark_message(&m) || str_eq(group, m.topic))
+        return false;
+    struct sender sender = producers_read_mark(&m);
+    struct producer_identity who = producers_identify(r->f->clients, answer);
+    return rank_of(r, &who, &sender.identity, subject_of(group, m.topic)) == OTHER_TOPICS;
 }
 
 static void rank_candidates(struct recipients *r, const struct recipient_query *q,

@@ -12,7 +12,8 @@
  * The first of these classes that is connected to any replica is asked. After RECIPIENT_TRIES check-backs without an
  * answer, the next class is, and after the last one the first again. Each class has its own count, so none is passed
  * over for the silence of another that has left since. Classes 4 and 5 are not asked while the sender's heartbeat may
- * still be on its way. Who has sent to which topic is only in the leader's memory. Loop thread.
+ * still be on its way. Class 5 may be a new instance of the sender's service, so it is asked, but only its commit
+ * counts. Who has sent to which topic is only in the leader's memory. Loop thread.
  */
 #ifndef BROKER_TRANSACTION_RECIPIENTS_H
 #define BROKER_TRANSACTION_RECIPIENTS_H
@@ -48,5 +49,8 @@ void recipients_free(struct recipients *r);
 void recipients_on_send(struct recipients *r, const struct pending *send, struct str group,
                         struct message *m);
 struct recipient_choice recipients_choose(struct recipients *r, const struct recipient_query *query);
+/* Returns true if `answer` comes from a member of class 5 for this half message, which is in its stored form. */
+bool recipients_is_stranger(const struct recipients *r, const struct pending *answer, struct str group,
+                            const struct message *half);
 
 #endif

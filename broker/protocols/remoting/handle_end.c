@@ -9,7 +9,9 @@
  * The first decision counts; one that repeats it is answered like it, a contrary one is refused.
  */
 #include "broker/cluster/static/static.h"
+#include "broker/messaging/produce/sending.h"
 #include "broker/messaging/transaction/questions.h"
+#include "broker/messaging/transaction/recipients.h"
 #include "broker/messaging/transaction/transactions.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/message/fetch.h"
@@ -66,6 +68,7 @@ struct decision {
     struct pending *request;
     uint64_t position, queue_offset;
     enum half_outcome outcome;
+    bool was_asked;    /* It is the answer to a check-back. */
     char message_id[]; /* as the producer gave it; empty unless is_other_message must compare it */
 };
 
@@ -145,18 +148,26 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
         gate_end(p);
     } else if (d->outcome == HALF_COMMITTED) {
         deliver(handlers, p, h, m);
+    } else if (d->was_asked &&
+               recipients_is_stranger(handlers->sending->recipients, p, str_of(h->group), m)) {
+        questions_note(handlers->questions, h->position, ANSWER_UNKNOWN);
+        refuse(&p->reply, RC_SYSTEM_ERROR,
+               "this member of the producer group has sent only to other topics, so its rollback does not "
+               "count: "
+               "give each service its own producer group");
+        gate_end(p);
     } else {
         end(p, h, d->outcome, NULL, 0);
     }
     free(arg);
 }
 
-static void fetch_half(struct pending *p, const struct half *h, enum half_outcome outcome,
+static void fetch_half(struct pending *p, const struct half *h, enum half_outcome outcome, bool was_asked,
                        struct str message_id)
 {
     const struct front *f = p->context;
     struct decision *d = mem_new(1, sizeof *d + message_id.len + 1);
-    *d = (struct decision){p, h->position, h->queue_offset, outcome};
+    *d = (struct decision){p, h->position, h->queue_offset, outcome, was_asked};
     (void)str_copy(message_id, d->message_id, message_id.len + 1);
     fetch_message(f->state, f->store, h->position, on_fetched, d);
 }
@@ -197,9 +208,9 @@ void handle_end_transaction(struct request *req)
         refuse(&req->reply, RC_SYSTEM_ERROR, "the transaction is one of another producer group");
     } else if (!h || h->queue_offset != (uint64_t)queue_offset) {
         answer_decided(gate_keep(req), (uint64_t)queue_offset, outcome);
-    } else if (decision == SYS_COMMIT || f->admission ||
+    } else if (decision == SYS_COMMIT || was_asked || f->admission ||
                message_id.len > 0) { /* only the message says whose it is */
-        fetch_half(gate_keep(req), h, outcome, message_id);
+        fetch_half(gate_keep(req), h, outcome, was_asked, message_id);
     } else {
         end(gate_keep(req), h, HALF_ROLLED_BACK, NULL, 0);
     }

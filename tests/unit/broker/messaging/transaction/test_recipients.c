@@ -221,6 +221,47 @@ START_TEST(a_member_with_other_topics_is_asked_only_when_the_sender_stays_away)
 }
 END_TEST
 
+static int32_t answer(uint64_t connection, const char *decision)
+{
+    rig.conn_id = connection;
+    return call(END_TRANSACTION, "producerGroup", "p", "commitLogOffset", position, "tranStateTableOffset",
+                queue_offset, "commitOrRollback", decision, "fromTransactionCheck", "true");
+}
+
+START_TEST(a_member_with_other_topics_cannot_roll_back)
+{
+    join_and_use(1, "stranger", "U");
+    join(2, "sender");
+    send_half(2, "T");
+    close_connection(2);
+    ck_assert_int_eq(asked_within(INTERVAL_MS), 1);
+    refused(answer(1, "12"), "only to other topics");
+    ck_assert_uint_eq(state_agenda_count(rig.f.state), 1);
+    if (_i) /* The sender has restarted. Otherwise the member turns out to know the transaction. */
+        join(3, "restarted");
+    ck_assert_int_eq(asked_within(INTERVAL_MS), _i ? 3 : 1);
+    succeeds(answer(_i ? 3 : 1, "8"));
+    ck_assert_uint_eq(rig_end_of("T", 0), 1);
+}
+END_TEST
+
+START_TEST(any_other_member_can_roll_back)
+{
+    join(1, "other");
+    if (_i) {
+        join_and_use(1, "other", "U");
+        join_and_use(1, "other", "T");
+    }
+    join(2, "sender");
+    send_half(2, "T");
+    close_connection(2);
+    ck_assert_int_eq(asked_within(FIRST_MS), 1);
+    succeeds(answer(1, "12"));
+    ck_assert_uint_eq(state_agenda_count(rig.f.state), 0);
+    ck_assert_uint_eq(rig_end_of("T", 0), _i);
+}
+END_TEST
+
 START_TEST(a_new_leader_waits_a_minute_for_the_sender)
 {
     join(2, "sender");
@@ -489,6 +530,8 @@ int main(void)
     tcase_add_test(tc, a_sender_that_returns_is_asked_however_long_others_were_silent);
     tcase_add_loop_test(tc, a_senders_first_heartbeat_is_awaited, 0, 2);
     tcase_add_loop_test(tc, a_member_with_other_topics_is_asked_only_when_the_sender_stays_away, 0, 2);
+    tcase_add_loop_test(tc, a_member_with_other_topics_cannot_roll_back, 0, 2);
+    tcase_add_loop_test(tc, any_other_member_can_roll_back, 0, 2);
     tcase_add_loop_test(tc, a_new_leader_waits_a_minute_for_the_sender, 0, 2);
     tcase_add_loop_test(tc, a_clock_that_was_ahead_does_not_prolong_the_wait, 0, 2);
     tcase_add_test(tc, a_proxy_is_asked_about_what_its_other_connection_has_sent);
