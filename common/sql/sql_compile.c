@@ -146,7 +146,7 @@ static struct str string(struct parser *p)
     return keep(p, (struct str){quoted.p + 1, quoted.len - 2});
 }
 
-/* A whole number is an SQL_INT if it fits, with or without an L. */
+/* A whole number is the same with or without an L. */
 static struct sql_value number(struct parser *p)
 {
     enum sql_type type = p->token.kind == TOKEN_REAL ? SQL_DOUBLE : SQL_LONG;
@@ -155,8 +155,6 @@ static struct sql_value number(struct parser *p)
     struct sql_value v = sql_convert(text, type);
     if (v.type == SQL_ERROR || (v.type == SQL_DOUBLE && isinf(v.real)))
         fail(p, text.p, "the number is too large");
-    if (v.type == SQL_LONG && v.whole <= INT32_MAX)
-        v.type = SQL_INT;
     return v;
 }
 

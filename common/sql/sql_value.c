@@ -21,17 +21,17 @@ static bool take_sign(struct str *s)
 }
 
 /* "7", "+7", "-007"; not " 7" or "7.0". */
-static struct sql_value to_whole(struct str s, enum sql_type type)
+static struct sql_value to_whole(struct str s)
 {
     bool negative = take_sign(&s);
-    uint64_t n = 0, max = (uint64_t)(type == SQL_INT ? INT32_MAX : INT64_MAX) + negative;
+    uint64_t n = 0, max = (uint64_t)INT64_MAX + negative;
     for (size_t i = 0; i < s.len; i++) {
         unsigned digit = (unsigned)(s.p[i] - '0');
         if (digit > 9 || n > (max - digit) / 10)
             return error;
         n = n * 10 + digit;
     }
-    return s.len > 0 ? (struct sql_value){type, .whole = (int64_t)(negative ? -n : n)} : error;
+    return s.len > 0 ? (struct sql_value){SQL_LONG, .whole = (int64_t)(negative ? -n : n)} : error;
 }
 
 /* strtod takes more than Java does: "inf", "0x1F" without an exponent, a second sign. */
@@ -66,7 +66,20 @@ struct sql_value sql_convert(struct str text, enum sql_type type)
 {
     if (type == SQL_BOOLEAN)
         return sql_boolean(text.len == 4 && strncasecmp(text.p, "true", 4) == 0);
-    return type == SQL_DOUBLE ? to_real(text) : to_whole(text, type);
+    return type == SQL_DOUBLE ? to_real(text) : to_whole(text);
+}
+
+/* Reads a text that is compared with a number of this type. A whole number is not rounded to a double if it need not
+ * be, and has neither a NaN nor a negative zero to compare with. */
+static struct sql_value to_number(struct str text, enum sql_type type)
+{
+    struct sql_value v = sql_convert(text, type);
+    if (v.type != SQL_ERROR || type == SQL_DOUBLE)
+        return v;
+    v = to_real(text);
+    if (v.type == SQL_ERROR || isnan(v.real))
+        return error;
+    return v.real == 0 ? (struct sql_value){SQL_LONG, .whole = 0} : v;
 }
 
 /* ---- comparing ---- */
@@ -95,9 +108,9 @@ struct sql_value sql_compare(struct sql_value a, unsigned orders, struct sql_val
         return b;
     enum sql_type type = a.type != SQL_TEXT ? a.type : b.type != SQL_TEXT ? b.type : SQL_DOUBLE;
     if (a.type == SQL_TEXT)
-        a = sql_convert(sql_str(a), type);
+        a = to_number(sql_str(a), type);
     if (b.type == SQL_TEXT)
-        b = sql_convert(sql_str(b), type);
+        b = to_number(sql_str(b), type);
     return a.type == SQL_ERROR || b.type == SQL_ERROR ? error : sql_boolean(order_of(a, b) & orders);
 }
 

@@ -1,8 +1,8 @@
 /*
  * sql_value.h - the values in a condition, and how two of them compare. For sql_*.c only.
  *
- * All properties are texts. A text takes the type of what it is compared with, by the rules of Java's Integer.valueOf
- * and its siblings, because a filter must pass the same messages here as in RocketMQ (ComparisonExpression.java).
+ * All properties are texts. A text takes the type of what it is compared with, by the rules of Java's Long.valueOf and
+ * its siblings, as in RocketMQ (ComparisonExpression.java). Unlike there, any number can be compared with a whole one.
  */
 #ifndef BROKER_FRONT_SQL_VALUE_H
 #define BROKER_FRONT_SQL_VALUE_H
@@ -14,8 +14,7 @@ enum sql_type {
     SQL_ERROR, /* of a text that is no number: where RocketMQ throws an exception, this value is passed up */
     SQL_TEXT,
     SQL_BOOLEAN,
-    SQL_INT, /* 32 bits. From here on: numbers */
-    SQL_LONG,
+    SQL_LONG, /* From here on: numbers */
     SQL_DOUBLE
 };
 
@@ -25,7 +24,7 @@ struct sql_value {
     uint32_t len; /* of `text` */
     union {
         const char *text; /* lent */
-        int64_t whole;    /* SQL_BOOLEAN (0 or 1), SQL_INT, SQL_LONG */
+        int64_t whole;    /* SQL_BOOLEAN (0 or 1), SQL_LONG */
         double real;
     };
 };
@@ -47,7 +46,7 @@ static inline struct str sql_str(struct sql_value v)
 }
 static inline bool sql_is_number(struct sql_value v)
 {
-    return v.type >= SQL_INT;
+    return v.type >= SQL_LONG;
 }
 
 /* The text as a boolean or a number of this type, or SQL_ERROR. */

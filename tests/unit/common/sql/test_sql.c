@@ -9,7 +9,8 @@
 #define COUNT(rows)   (sizeof rows / sizeof rows[0])
 
 static const char properties[] = P("n", "5") P("ten", "+010") P("real", " 2.5f ") P("big", "2147483648")
-    P("low", "-2147483648") P("s", "it's") P("yes", "tRUE") P("nan", "NaN") P("hex", "0x10") P("$_1", "x");
+    P("low", "-2147483648") P("s", "it's") P("yes", "tRUE") P("nan", "NaN") P("hex", "0x10") P("$_1", "x")
+        P("zero", "-0.0") P("huge", "9007199254740993") P("vast", "1e19");
 static char text[SQL_TEXT_MAX + 2];
 
 /* Step by step and all at once, by the same machine. */
@@ -70,9 +71,16 @@ static const char *const values[] = {
     "E s < n",
     "U -n < 0",
     "T real = 2.5",
-    "E real > 2",
+    "T real > 2",
+    "F real = 2",
+    "T 3 > real",
+    "T real BETWEEN 2 AND 3",
+    "E nan > 5",
+    "T zero >= 0",
+    "T huge > 9007199254740992",
+    "T vast > 9223372036854775807",
     "E hex > 1.0",
-    "E big > 5",
+    "T big > 5",
     "T big = 2147483648",
     "T low < 0",
     "T nan > 1e308",

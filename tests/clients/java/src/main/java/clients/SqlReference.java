@@ -20,8 +20,8 @@ import org.apache.rocketmq.filter.parser.SelectorParser;
 
 /**
  * Random conditions on 10,000 random messages: the broker refuses the same conditions, and passes the same messages, as
- * RocketMQ's own evaluator (rocketmq-filter). Every 50th condition meets all messages, the others the last 200.
- * SQL_CONDITIONS says how many there are, SQL_SEED which.
+ * RocketMQ's own evaluator (rocketmq-filter), unless that fails at a number which is no int. Every 50th condition meets
+ * all messages, the others the last 200. SQL_CONDITIONS says how many there are, SQL_SEED which.
  */
 final class SqlReference implements Job {
     private static final int MESSAGES = 10_000;
@@ -72,7 +72,8 @@ final class SqlReference implements Job {
         for (int i = 0; i < CONDITIONS; i++) {
             String condition = condition(random.nextInt(4));
             int from = i % 50 == 0 ? 0 : MESSAGES - FEW;
-            BitSet want = judged(sent, condition, from);
+            BitSet unjudged = new BitSet();
+            BitSet want = judged(sent, condition, from, unjudged);
             BitSet got = pulled(consumer, queue, condition, from);
             Env.check((want == null) == (got == null), "only %s refuses %s", got == null ? "the broker" : "RocketMQ", condition);
             if (want == null) {
@@ -80,6 +81,7 @@ final class SqlReference implements Job {
                 continue;
             }
             got.xor(want);
+            got.andNot(unjudged);
             got.stream().forEach(n -> Env.check(false, "RocketMQ says %s of %s for %s", want.get(n), sent.get(n), condition));
             dividing += !want.isEmpty() && want.cardinality() < MESSAGES - from ? 1 : 0;
         }
@@ -108,7 +110,7 @@ final class SqlReference implements Job {
     }
 
     /** The offsets that pass; null when the condition is refused. So with the next one. */
-    private static BitSet judged(List<Properties> sent, String condition, int from) {
+    private static BitSet judged(List<Properties> sent, String condition, int from, BitSet unjudged) {
         Expression expression;
         try {
             expression = SelectorParser.parse(condition);
@@ -121,9 +123,18 @@ final class SqlReference implements Job {
                 passed.set(n, Boolean.TRUE.equals(expression.evaluate(sent.get(n))));
             } catch (Exception e) {
                 passed.clear(n); // as RocketMQ's broker does
+                unjudged.set(n, sent.get(n).keyValues().values().stream().anyMatch(value -> isOtherNumber((String) value)));
             }
         }
         return passed;
+    }
+
+    private static boolean isOtherNumber(String text) {
+        try {
+            return !Double.isNaN(Double.parseDouble(text)) && !text.matches("[+-]?[0-9]{1,9}");
+        } catch (NumberFormatException e) {
+            return false;
+        }
     }
 
     private static BitSet pulled(DefaultMQPullConsumer consumer, MessageQueue queue, String condition, long from) throws Exception {
