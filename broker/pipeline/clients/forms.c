@@ -22,7 +22,7 @@ uint32_t front_route_mask(const struct front *f)
 
 uint32_t front_topic_permission(const struct topic *t, uint32_t permission_mask)
 {
-    bool keeps_place = t->keeps_place && !t->static_topic && topic_is_ordered(t);
+    bool keeps_place = t->keeps_place && !t->static_topic && topic_keeps_keys(t);
     return (t->perm | (keeps_place ? PERM_KEEPS_PLACE : 0u)) & (permission_mask | PERM_INHERIT);
 }
 

@@ -20,6 +20,7 @@
 #include "broker/pipeline/replica/retirement.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/state/archive/archive.h"
+#include "broker/state/catalogue/holders.h"
 #include "broker/state/catalogue/table.h"
 #include "broker/state/migration/migration.h"
 #include "broker/state/readers/history_change.h"
@@ -282,8 +283,7 @@ static bool is_ordered_elsewhere(const struct front *f, struct str topic)
     bool is_ordered = false;
     for (uint32_t i = 0; c && i < c->member_count && !is_ordered; i++) {
         struct object_view view = catalogue_view(c, object, c->members[i].name);
-        bool is_fifo = str_is(view_get(&view, FIELD_ATTRIBUTE ATTR_MESSAGE_TYPE), "FIFO");
-        is_ordered = view_exists(&view, object) && (is_fifo || view_get(&view, FIELD_ORDER).p);
+        is_ordered = view_exists(&view, object) && holders_keeps_keys(&view);
         view_clear(&view);
     }
     return is_ordered;

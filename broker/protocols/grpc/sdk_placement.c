@@ -19,7 +19,7 @@ bool sdk_placement_applies(const struct call *call, struct str topic)
         return false;
     const struct state *state = call->gateway->front->state;
     const struct topic *t = state_topic(state, topic);
-    return t && !t->static_topic && topic_is_ordered(t) && state_catalogue(state) &&
+    return t && !t->static_topic && topic_keeps_keys(t) && state_catalogue(state) &&
            catalogue_holder(state_catalogue(state), topic, false);
 }
 

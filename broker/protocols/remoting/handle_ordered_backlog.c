@@ -93,7 +93,7 @@ static bool ensure_fence(const struct backlog *b)
 
 static bool needs_order(const struct front *f, const struct topic *t)
 {
-    bool does = topic_is_ordered(t) || has_fence(t) || state_is_consumed_in_order(f->state, t);
+    bool does = topic_keeps_keys(t) || has_fence(t);
     struct walk walk = {0};
     state_walk_progress_on_topic(f->state, str_of(t->name), &walk);
     for (const struct progress *p; !does && (p = walk_next(&walk));)

@@ -171,7 +171,7 @@ static bool write_topic(struct answer *a)
     jw_raw(&a->w, str_of(t->attributes ? t->attributes : "{}"));
     put_counts(a, t);
     jw_put_object(&a->w, "backlogs");
-    s->is_ordered = state_is_consumed_in_order(a->f->state, t) || topic_is_ordered(t);
+    s->is_ordered = topic_keeps_keys(t);
     state_walk_progress_on_topic(a->f->state, str_of(t->name), answer_new_walk(a));
     a->next = write_reader;
     return true;

@@ -19,9 +19,15 @@ bool holders_allows_writes(struct str permission)
     return !str_to_i64(permission, &bits) || bits & PERM_WRITE;
 }
 
+bool holders_keeps_keys(const struct object_view *topic)
+{
+    return view_get(topic, FIELD_ORDER).p || view_get(topic, FIELD_IN_ORDER).p ||
+           str_is(view_get(topic, FIELD_ATTRIBUTE ATTR_MESSAGE_TYPE), "FIFO");
+}
+
 static uint32_t ordered_queues(const struct object_view *view)
 {
-    if (!view_get(view, FIELD_ORDER).p && !str_is(view_get(view, FIELD_ATTRIBUTE ATTR_MESSAGE_TYPE), "FIFO"))
+    if (!holders_keeps_keys(view))
         return 0;
     if (!holders_allows_writes(view_get(view, FIELD_PERM)) && view_get(view, FIELD_DRAINED).p)
         return 0;

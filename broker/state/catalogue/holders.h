@@ -6,10 +6,12 @@
 
 struct holding {
     bool has_topic;
-    /* The queues in the producers' list, if the topic has the order flag or the type FIFO there and is not static. */
+    /* The queues in the producers' list, if the topic keeps its keys there and is not static. */
     uint32_t ordered_queues;
 };
 
+/* Returns true if this view of a topic has the order flag, the type FIFO or orderly consumers. */
+bool holders_keeps_keys(const struct object_view *topic);
 /* Returns false if this text is a permission that allows no sends. */
 bool holders_allows_writes(struct str permission);
 /* Returns the records of a topic, and none if the catalogue does not know it. */

@@ -6,6 +6,8 @@
  */
 #include "broker/state/leases/lease_table.h"
 
+#include "broker/state/base/orderly.h"
+
 #include <sys/param.h>
 #include <utlist.h>
 
@@ -107,6 +109,8 @@ void lease_table_changed(struct state *s, struct lease_queue_rec *q)
 struct lease_rec *lease_table_add(struct state *s, struct lease_queue_rec *q, struct lease lease)
 {
     lease.offset = q->set.view.cursor++;
+    if (lease.key != 0)
+        orderly_note_use(s, &q->topic->t);
     set_fifo(q, lease.key != 0);
     s->leases.count++;
     return lease_set_add(&q->set, &lease);

@@ -4,6 +4,7 @@
  * A group's configuration is kept as the JSON text that came, so that fields which this version does not know survive.
  * The few fields that the broker acts on are read out of it.
  */
+#include "broker/state/base/orderly.h"
 #include "broker/state/internal.h"
 #include "common/base/table_sparse.h"
 #include "common/json/json.h"
@@ -117,7 +118,9 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
 void groups_delete(struct state *s, const struct entry *e, const Ledgermq__Command__GroupDelete *del)
 {
     struct str name = str_of(del->name);
+    struct orderly_topics orderly = orderly_list(s);
     tables_drop_group(s, name, del->clean_offsets);
+    orderly_publish(s, orderly, false);
     struct group_rec *g = groups_find(s, name);
     if (!g)
         return; /* no error: a client whose answer was lost asks again */

@@ -7,9 +7,11 @@
  * A lock is granted when it is free, when the same client holds it (that renews it), and when it has expired by the
  * state's clock (meta.c). Deleting a group leaves the locks that it holds to expire, as in RocketMQ.
  *
- * A lock that has expired or was released shows that the group consumes the topic in order, which resizes, retirements
- * and spools must know also while the group is offline. It stays until the group is deleted, or its room is needed.
+ * A lock that has expired or was released shows that the group consumes the topic in order, which routes, resizes,
+ * retirements and spools must know also while it is offline. It stays until the group is deleted, or its room is
+ * needed.
  */
+#include "broker/state/base/orderly.h"
 #include "broker/state/internal.h"
 
 #define SWEEP_MS 10000u /* expired locks are looked for at most once in so long, by the state's clock */
@@ -129,6 +131,7 @@ bool lock_grant(struct state *s, const Ledgermq__Command__QueuesLock *cmd,
         drop_expired(s);
     if (!l && s->lock_count >= s->limits->locks)
         return false;
+    orderly_note_use(s, &t->t);
     if (!l)
         l = lock_add(s, t, &key);
     lock_set(s, l, client,

@@ -9,6 +9,7 @@
  */
 #include <inttypes.h>
 
+#include "broker/state/base/orderly.h"
 #include "broker/state/internal.h"
 #include "common/base/log.h"
 
@@ -81,8 +82,10 @@ static void apply_level(struct state *s, const struct entry *e, const ProtobufCM
     s->changes.catalogue = true;
     if (!knew_readers)
         peer_groups_exempt_topics(s);
-    if (!knew_claims)
+    if (!knew_claims) {
         tables_adopt_offsets(s);
+        orderly_publish(s, orderly_list(s), true);
+    }
     meta_put(s);
 }
 

@@ -111,12 +111,6 @@ static int check_order(uint32_t from, uint32_t to, struct err *err)
     return 0;
 }
 
-bool state_is_consumed_in_order(const struct state *s, const struct topic *t)
-{
-    const struct topic_rec *rec = topics_find_uid(s, t->uid);
-    return t->order || rec->locks || rec->fifo_lease_queues > 0;
-}
-
 /* `rec` is NULL for a new topic. */
 static int plan(const struct state *s, const struct topic_rec *rec, struct resize_wish wish,
                 struct resize_plan *out, struct err *err)
@@ -135,7 +129,7 @@ static int plan(const struct state *s, const struct topic_rec *rec, struct resiz
     if (is_under_way(t) && t->resize->fence)
         return err_set(err, ERR_INVALID, "the change from %u to %u queues is not done yet", t->resize->from,
                        t->resize->to);
-    bool needs_order = wish.becomes_ordered || state_is_consumed_in_order(s, t) ||
+    bool needs_order = wish.becomes_ordered || t->order || topic_has_orderly_consumers(t) ||
                        (s->level >= LEVEL_CATALOGUE && topic_is_ordered(t));
     out->ordered = wish.write_queues != t->write_queues && (wish.keep_order || needs_order);
     out->retires = wish.read_queues < topic_queues(t);

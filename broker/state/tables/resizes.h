@@ -18,7 +18,7 @@
 #ifndef BROKER_STATE_RESIZES_H
 #define BROKER_STATE_RESIZES_H
 
-#include "broker/state/state.h"
+#include "broker/state/base/orderly.h"
 
 #define RESIZES_MAX         256u  /* that are not done */
 #define RESIZE_QUEUES_MAX   1024u /* of one that keeps order */
@@ -54,8 +54,6 @@ struct resize_plan {
 /* For the leader, before it proposes TOPIC_RESIZE; the topic need not exist. ERR_INVALID says what to do instead. */
 int state_resize_plan(struct state *s, struct str topic, struct resize_wish wish, struct resize_plan *out,
                       struct err *err) MUSTCHECK;
-/* Returns true if it is an order topic, or has queue locks or FIFO pops. */
-bool state_is_consumed_in_order(const struct state *s, const struct topic *t);
 /* The topics whose resize is not done, from place 0 on. NULL: no more. */
 const struct topic *state_resizing(const struct state *s, uint32_t place);
 
@@ -63,6 +61,12 @@ const struct topic *state_resizing(const struct state *s, uint32_t place);
 static inline bool topic_is_ordered(const struct topic *t)
 {
     return t->order || (t->attributes && strstr(t->attributes, "\"FIFO\""));
+}
+
+/* Returns true if the topic is ordered, or is consumed in order. Its keys must then stay in their queues. */
+static inline bool topic_keeps_keys(const struct topic *t)
+{
+    return topic_is_ordered(t) || topic_has_orderly_consumers(t);
 }
 
 /* Where a message goes that was sent to this queue. */

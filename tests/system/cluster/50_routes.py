@@ -18,11 +18,12 @@ from grpc_consumer import FIFO, OK, Consumer, code_in
 from library_client import GO, JAVA_5, LibraryClient
 from mqadmin import NAMESRV, NAMESRV_PORT, admin
 from scaling import CLUSTER
-from static_topics import Cluster
+from static_topics import LOCK, UNLOCK, Cluster
 
 PUT_TOPIC, REGISTER, ROUTE, WHO_READS, VERSION, ABSENT, FORGET = 17, 103, 105, 300, 322, 30016, 30017
 PUT_CONFIG, WIPE_WRITE, DELETE_TOPIC, DELETE_ROUTE = 25, 205, 215, 216
 CLUSTER_INFO, ALL_TOPICS, CLUSTER_TOPICS, NAMESRV_CONFIG = 106, 206, 224, 319
+DELETE_GROUP, POP = 207, 200050
 NOTHING_NEW, OFFSET_MOVED, NO_SUBSCRIPTION = 19, 21, 24
 KEYS = [f"order-{number}" for number in range(12)]
 GRPC_PORTS = {"a": {"grpcServerPort": 19505}, "b": {"grpcServerPort": 19605}}
@@ -147,6 +148,29 @@ def no_key_moves_while_a_member_is_down(root):
         until(lambda: [place(client, key) for key in KEYS] == places, "b takes its keys again")
 
 
+def orderly_consumers_keep_a_topics_queues_in_the_route(root):
+    cluster = Cluster(root)
+    b = cluster.at("b")
+    for topic in "Locked", "Popped", "Left", "Plain":
+        put_topic(cluster, "ab", topic)
+    for topic, group in ("Locked", "stays"), ("Left", "leaves"):
+        queues = [{"topic": topic, "brokerName": "b", "queueId": 0}]
+        for code in LOCK, UNLOCK:
+            b.call(code, {}, json.dumps({"consumerGroup": group, "clientId": "c", "mqSet": queues}).encode())
+    b.call(DELETE_GROUP, {"groupName": "leaves"})
+    for topic, order in ("Popped", "true"), ("Plain", "false"):
+        b.put(topic, b"x")
+        b.call(POP, {"consumerGroup": "pops", "topic": topic, "queueId": -1, "maxMsgNums": 1, "invisibleTime": 600000,
+                     "initMode": 0, "order": order})
+    exchange(cluster)
+    assert "Locked" not in admin("equalizeGroups", "--from", "b"), "it is no setting in which groups differ"
+    kill(cluster, "b")
+    for port in NAMESRV_PORT, replica(cluster, "a").port:
+        for topic in "Locked", "Popped":
+            until(lambda topic=topic, port=port: route(topic, port).get("orderTopicConf") == "a:2;b:2", "b keeps its queues")
+        assert "orderTopicConf" not in route("Left", port) and "orderTopicConf" not in route("Plain", port)
+
+
 def no_key_moves_while_a_permission_reaches_the_groups(root):
     cluster = Cluster(root, "abc", of=GRPC_PORTS)
     put_topic(cluster, "abc", "Ordered", order="true")
@@ -262,7 +286,7 @@ def sdk_index(language, key, count):
 def sdks_with_a_known_hash_keep_their_keys(root):
     """They start while b is down, and so send every key to a, also just after b's return."""
     cluster, client = grpc_cluster(root)
-    put_topic(cluster, "b", "Fifo", readQueueNums=5, writeQueueNums=5)
+    put_topic(cluster, "b", "Fifo", readQueueNums=5, writeQueueNums=5, force="true")
     until(lambda: len(grpc_queues(client)) == 7, "the route has grown")
     queues = grpc_queues(client)
     sdks = {language: Consumer(19505, "Fifo", "g", metadata={"x-mq-language": language})
@@ -451,7 +475,7 @@ def all_routes_keep_the_queues_of_a_group_that_dies_right_after_it_got_them(root
 
 
 TESTS = (a_member_is_absent_until_the_catalogue_forgets_it, no_key_moves_while_a_member_is_down,
-         no_key_moves_while_a_permission_reaches_the_groups,
+         orderly_consumers_keep_a_topics_queues_in_the_route, no_key_moves_while_a_permission_reaches_the_groups,
          queues_that_took_no_sends_do_not_come_back, the_settings_file_of_an_absent_member_is_remembered,
          sdks_with_a_known_hash_keep_their_keys, queues_stay_if_their_group_dies_before_it_has_told_the_others,
          all_routes_keep_the_queues_of_a_group_that_dies_right_after_it_got_them,

@@ -87,7 +87,7 @@ START_TEST(a_released_lock_is_free_at_once_and_shows_that_order_matters)
     ck_assert(!state_locked(rig.state, STR("T"), STR("G")));
     ck_assert(!state_was_locked(rig.state, STR("T"), 0, STR("G"))); /* Its pulls wait for no older queue. */
     ck_assert_int_eq(state_was_ever_locked(rig.state, STR("T"), 0, STR("G")), _i);
-    ck_assert_int_eq(state_is_consumed_in_order(rig.state, state_topic(rig.state, STR("T"))), _i);
+    ck_assert_int_eq(topic_has_orderly_consumers(state_topic(rig.state, STR("T"))), _i);
     ck_assert(lock("G", "b", "T", 0, 1000));
     unlock("a", 0);
     ck_assert(!lock("G", "a", "T", 0, 1000));

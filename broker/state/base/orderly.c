@@ -1,0 +1,48 @@
+/* orderly.c - derives from locks and leases whether a topic is consumed in order; see orderly.h. */
+#include "broker/state/base/orderly.h"
+
+#include "broker/state/internal.h"
+#include "common/protocol/catalogue.h"
+
+bool topic_has_orderly_consumers(const struct topic *t)
+{
+    const struct topic_rec *rec = (const struct topic_rec *)t;
+    return rec->locks || rec->fifo_lease_queues > 0;
+}
+
+void orderly_note_use(struct state *s, const struct topic *t)
+{
+    if (s->level >= LEVEL_OWED && !topic_has_orderly_consumers(t))
+        catalogue_note(s, OBJECT_TOPIC, str_of(t->name));
+}
+
+struct orderly_topics orderly_list(const struct state *s)
+{
+    struct orderly_topics topics = {0};
+    for (const struct topic_rec *t = s->topics_by_uid; t && s->level >= LEVEL_OWED; t = t->by_uid.next) {
+        if (!topic_has_orderly_consumers(&t->t))
+            continue;
+        topics.at = mem_grow((void *)topics.at, topics.count, &topics.cap, sizeof(struct topic *));
+        topics.at[topics.count++] = &t->t;
+    }
+    return topics;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp((*(const struct topic *const *)a)->name, (*(const struct topic *const *)b)->name);
+}
+
+void orderly_publish(struct state *s, struct orderly_topics topics, bool with_consumers)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < topics.count; i++)
+        if (topic_has_orderly_consumers(topics.at[i]) == with_consumers)
+            topics.at[count++] = topics.at[i];
+    /* The catalogue numbers its records, and the order of a hash table differs between replicas. */
+    if (count > 1)
+        qsort((void *)topics.at, count, sizeof(struct topic *), compare_names);
+    for (uint32_t i = 0; i < count; i++)
+        catalogue_note(s, OBJECT_TOPIC, str_of(topics.at[i]->name));
+    free((void *)topics.at);
+}
