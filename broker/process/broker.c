@@ -428,6 +428,7 @@ int broker_run(struct broker *b, struct err *err)
              b->id.self - 1, b->modules.f.address, b->settings->store_dir,
              (unsigned long long)state_applied(b->state));
     exposed_warn(b->settings);
+    store_folder_remember(b->settings);
     if (!b->settings->dev)
         store_folder_warn_if_relative(b->settings->store_dir);
     boot_line_start(&b->boot_line);

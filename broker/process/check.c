@@ -53,7 +53,8 @@ int check_store_folder(const struct conf *conf, struct err *err)
 {
     const struct settings *s = conf->settings;
     bool is_temporary = s->dev && conf_given(conf, "storePathRootDir").len == 0;
-    return is_temporary ? 0 : store_folder_check(s->store_dir, err);
+    int rc = is_temporary ? 0 : store_folder_check(s->store_dir, err);
+    return rc != 0 ? rc : store_folder_check_same(s, err);
 }
 
 static uint16_t own_raft_port(const struct identity *id)

@@ -2,6 +2,8 @@
 #include "broker/process/startup/store_folder.h"
 
 #include <dirent.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -13,12 +15,14 @@
 #include "common/base/log.h"
 #include "common/daemon.h"
 #include "common/files/rocketmq_store.h"
+#include "common/files/whole_file.h"
 #include "dledger/snapshot/snapshot.h"
 #include "dledger/store/meta.h"
 #include "dledger/store/segment.h"
 #include "dledger/store/store.h"
 #include "dledger/store/unsynced.h"
 
+#define NOTES_DIR    ".ledgermq" /* in the home folder */
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* A store has one of these even if it is damaged, is being repaired, or begins with a copied backup. */
@@ -147,6 +151,54 @@ static bool is_same_folder(const char *a, const char *b)
     struct stat first, second;
     return stat(a, &first) == 0 && stat(b, &second) == 0 && first.st_dev == second.st_dev &&
            first.st_ino == second.st_ino;
+}
+
+/* ---- a relative path ---- */
+
+/* Returns false if this broker keeps no note of its folder. Its name and port tell it from others on the machine. */
+static bool find_note(const struct settings *s, char dir[FILES_PATH_MAX], char path[FILES_PATH_MAX])
+{
+    const char *home = getenv("HOME");
+    if (s->dev || s->store_dir[0] == '/' || !home || home[0] != '/' || strlen(home) > SETTINGS_DIR_MAX)
+        return false;
+    char name[NAME_MAX + 1];
+    snprintf(name, sizeof name, "store-%.200s-%lld", s->broker_name, (long long)s->listen_port);
+    path_join(dir, home, NOTES_DIR);
+    path_join(path, dir, name);
+    return true;
+}
+
+int store_folder_check_same(const struct settings *s, struct err *err)
+{
+    char dir[FILES_PATH_MAX], path[FILES_PATH_MAX], last[SETTINGS_DIR_MAX + 1];
+    struct buf *note;
+    struct err ignored;
+    if (!find_note(s, dir, path) || whole_file_read(path, SETTINGS_DIR_MAX, &note, &ignored) != 0)
+        return 0;
+    bool is_path = str_copy(buf_str(note), last, sizeof last) && last[0] == '/';
+    buf_unref(note);
+    if (!is_path || !has_own_store(last) || is_same_folder(last, s->store_dir))
+        return 0;
+    return err_set(
+        err, ERR_INVALID,
+        "storePathRootDir: is relative, and this broker's store is in another folder. Give an absolute "
+        "path: for that store, %s",
+        last);
+}
+
+void store_folder_remember(const struct settings *s)
+{
+    char dir[FILES_PATH_MAX], path[FILES_PATH_MAX];
+    char *absolute = find_note(s, dir, path) ? realpath(s->store_dir, NULL) : NULL;
+    if (!absolute)
+        return;
+    struct buf *note = buf_copy(absolute, strlen(absolute));
+    struct err err;
+    if (dir_make(dir, &err) != 0 || whole_file_replace(path, note, 0600, &err) != 0)
+        LOG_WARN("a start from another folder would not notice this store", "file=%s cause=\"%s\"", path,
+                 err.text);
+    buf_unref(note);
+    free(absolute);
 }
 
 void store_folder_warn_if_relative(const char *dir)

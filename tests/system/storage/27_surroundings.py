@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
-from brokers import Replica, code_of, run, until
+from brokers import WAIT_S, Replica, code_of, run, until
 from catalogue import share
 from closed import Daemon
 from mqadmin import NAMESRV, NAMESRV_PORT, admin, await_registered
@@ -112,8 +112,10 @@ def a_relative_path_is_reported(root):
     broker.program = os.path.abspath(broker.program)
     del broker.settings["storePathRootDir"]
     assert warnings(broker, root, root) == [(relative, f"{root}/store")]
+    shutil.rmtree(f"{root}/.ledgermq")  # An earlier release has left no note of its folder.
     ours = "another LedgerMQ store is not used", f"{root}/store"
     assert warnings(broker, root, f"{root}/app") == [(relative, f"{root}/app/store"), ours]
+    shutil.rmtree(f"{root}/app")
     shutil.rmtree(f"{root}/store")
     Store(f"{root}/store").write()
     broker.settings["storePathRootDir"] = "data"
@@ -126,6 +128,26 @@ def a_relative_path_is_reported(root):
     assert warnings(spool, root, root) == [(relative, f"{root}/spool")]
 
 
+def a_start_from_another_folder_makes_no_second_store(root):
+    root = os.path.realpath(root)
+    broker = Replica(root)
+    broker.program = os.path.abspath(broker.program)
+    del broker.settings["storePathRootDir"]
+    warnings(broker, root, f"{root}/one")
+    os.mkdir(f"{root}/two")
+    for given in {}, {"storePathRootDir": "data"}:
+        assert broker.spawn(under=("env", "-C", f"{root}/two", f"HOME={root}"), **given).wait(WAIT_S) != 0
+        assert Path(broker.log).read_text().rstrip().endswith(f"for that store, {root}/one/store")
+        assert not os.listdir(f"{root}/two")
+    warnings(broker, root, f"{root}/one")
+    broker.settings["storePathRootDir"] = f"{root}/meant"
+    warnings(broker, root, f"{root}/two")
+    del broker.settings["storePathRootDir"]
+    os.rename(f"{root}/one/store", f"{root}/two/store")
+    warnings(broker, root, f"{root}/two")
+
+
 TESTS = (a_new_container_is_the_same_group, the_name_outlasts_the_checkpoint, a_store_without_the_note_knows_its_name,
-         a_member_of_a_cluster_keeps_the_name_in_its_catalogue, a_backup_brings_its_name, a_relative_path_is_reported)
+         a_member_of_a_cluster_keeps_the_name_in_its_catalogue, a_backup_brings_its_name, a_relative_path_is_reported,
+         a_start_from_another_folder_makes_no_second_store)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
