@@ -344,6 +344,11 @@ const struct rows *download_earlier(const struct download *d)
     return &d->earlier;
 }
 
+const char *download_broker_name(const struct download *d)
+{
+    return d->target->settings->broker_name;
+}
+
 uint64_t download_window_ms(const struct download *d)
 {
     return (uint64_t)d->target->settings->archive.restore_window_ms;

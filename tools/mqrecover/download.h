@@ -43,6 +43,7 @@ int download_list_log(struct download *d, struct err *err) MUSTCHECK;
 const struct shipped_log *download_log(const struct download *d);
 /* Returns rows of struct origin_row: the ancestors' histories that can still be restored, the nearest first. */
 const struct rows *download_earlier(const struct download *d);
+const char *download_broker_name(const struct download *d);
 uint64_t download_window_ms(const struct download *d); /* archiveRestoreWindowMs */
 
 #endif

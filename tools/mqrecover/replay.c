@@ -60,6 +60,12 @@ bool replay_has_topic(const struct replay *r, const char *topic)
     return state_topic(r->state, str_of(topic)) != NULL;
 }
 
+uint32_t replay_topic_uid(const struct replay *r, const char *topic)
+{
+    const struct topic *t = state_topic(r->state, str_of(topic));
+    return t ? t->uid : UINT32_MAX;
+}
+
 bool replay_has_expired(const struct replay *r, const char *topic)
 {
     const struct topic *t = state_topic(r->state, str_of(topic));

@@ -17,9 +17,11 @@ struct replay {
 int replay_open(struct replay *r, const char *dir, const char *group, dl_peer_t self,
                 struct err *err) MUSTCHECK;
 void replay_close(struct replay *r); /* A zeroed one is allowed. */
-/* These two are for files that cannot include state.h, whose `struct progress` is another than common/runtime's. */
+/* These three are for files that cannot include state.h, whose `struct progress` is another than common/runtime's. */
 dl_index_t replay_applied(const struct replay *r);
 bool replay_has_topic(const struct replay *r, const char *topic);
+/* Returns UINT32_MAX if there is no such topic. A later one of the same name has another uid. */
+uint32_t replay_topic_uid(const struct replay *r, const char *topic);
 /* Returns true if any queue of the topic no longer has its first message. */
 bool replay_has_expired(const struct replay *r, const char *topic);
 /* Applies the next entry. */

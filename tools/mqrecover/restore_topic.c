@@ -333,6 +333,7 @@ static int copy_messages(struct topic_restore *r, dl_index_t last, struct err *e
                                   .scratch_dir = r->scratch,
                                   .given_up = &r->given_up,
                                   .has_later_losses = &r->has_later_losses,
+                                  .broker = r->settings->broker_name,
                                   .on_deletion = on_deletion,
                                   .visit = offer,
                                   .on_damage = on_damage,

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "broker/state/base/command.h"
+#include "broker/state/catalogue/shard.h"
 #include "common/base/clock.h"
 #include "common/runtime/progress.h"
 #include "dledger/archive/origins.h"
@@ -20,7 +21,8 @@ struct moment_search {
     struct command_options *options;
     const char *dir;
     struct replay *replay;
-    dl_index_t deletion; /* the last entry seen that deletes the topic, or 0 */
+    dl_index_t deletion; /* the last entry seen that may delete the topic, or 0 */
+    bool is_merge;       /* That entry is a merge of the catalogue. */
     uint64_t deleted_ms;
 };
 
@@ -42,25 +44,65 @@ static int open_state(const struct moment_search *s, struct err *err)
 
 /* ---- the deletion ---- */
 
-bool topic_moment_is_deletion(const struct chunk_entry *entry, const char *topic, uint64_t *time_ms)
+static bool names_deletion(const struct chunk_entry *entry, const char *topic, uint64_t *time_ms)
 {
-    if (entry->head.kind != CMD_TOPIC_DELETE)
-        return false;
     Ledgermq__Command__TopicDelete *m = ledgermq__command__topic_delete__unpack(
         NULL, entry->head.len - DL_RECORD_HEAD, entry->record + DL_RECORD_HEAD);
-    bool is_deletion = m && strcmp(m->name, topic) == 0;
-    if (is_deletion)
+    bool does = m && strcmp(m->name, topic) == 0;
+    if (does)
         *time_ms = m->now_ms;
     ledgermq__command__topic_delete__free_unpacked(m, NULL);
-    return is_deletion;
+    return does;
+}
+
+static bool has_tombstone(const struct shard *shard, struct topic_name name)
+{
+    char text[OBJECT_NAME_SIZE];
+    struct record_span records =
+        shard_field(shard, object_of(KIND_TOPIC, str_of(name.topic), text), STR(FIELD_DEFINITION));
+    for (uint32_t i = 0; i < records.count; i++) {
+        const struct catalogue_record *r = records.at[i];
+        if (str_is(r->member, name.broker) && (!r->is_set || str_is(r->value, TOPIC_IS_REPLACED)))
+            return true;
+    }
+    return false;
+}
+
+/* A broker group that has missed a deletion follows it when it merges another member's records. */
+static bool merges_deletion(const struct chunk_entry *entry, struct topic_name name, uint64_t *time_ms)
+{
+    Ledgermq__Command__CatalogueMerge *m = ledgermq__command__catalogue_merge__unpack(
+        NULL, entry->head.len - DL_RECORD_HEAD, entry->record + DL_RECORD_HEAD);
+    struct rd in = m ? rd_of(m->shards.data, m->shards.len) : (struct rd){0};
+    bool does = false;
+    struct shard shard;
+    uint32_t id;
+    while (!does && rd_left(&in) > 0 && shard_decode(&in, &id, &shard, NULL) == 0) {
+        does = has_tombstone(&shard, name);
+        shard_release(&shard);
+    }
+    if (does)
+        *time_ms = m->now_ms;
+    ledgermq__command__catalogue_merge__free_unpacked(m, NULL);
+    return does;
+}
+
+bool topic_moment_may_delete(const struct chunk_entry *entry, struct topic_name name, uint64_t *time_ms)
+{
+    if (entry->head.kind == CMD_TOPIC_DELETE)
+        return names_deletion(entry, name.topic, time_ms);
+    return entry->head.kind == CMD_CATALOGUE_MERGE && merges_deletion(entry, name, time_ms);
 }
 
 static int note_deletion(void *arg, const struct chunk_entry *entry, struct err *err)
 {
     struct moment_search *s = arg;
     (void)err;
-    if (entry->head.index > s->deletion && topic_moment_is_deletion(entry, s->options->topic, &s->deleted_ms))
+    struct topic_name name = {s->options->topic, download_broker_name(s->download)};
+    if (entry->head.index > s->deletion && topic_moment_may_delete(entry, name, &s->deleted_ms)) {
         s->deletion = entry->head.index;
+        s->is_merge = entry->head.kind == CMD_CATALOGUE_MERGE;
+    }
     return 0;
 }
 
@@ -80,16 +122,37 @@ static int find_deletion(struct moment_search *s, const struct shipped_log *log,
     return rc;
 }
 
-/* A deletion that was repeated has found no topic, so the search goes on before it. */
+static int apply_one(void *arg, const struct chunk_entry *entry, struct err *err)
+{
+    return replay_entry(arg, entry, err);
+}
+
+/* The state stands just before s->deletion, and does so again if that entry deletes the topic. A repeated deletion has
+ * found none, and a merge keeps one that may have newer messages. */
+static int try_deletion(const struct moment_search *s, const struct shipped_log *log, bool *deletes,
+                        struct err *err)
+{
+    uint32_t uid = replay_topic_uid(s->replay, s->options->topic);
+    *deletes = has_topic(s);
+    if (!*deletes || !s->is_merge)
+        return 0;
+    int rc = shipped_log_read(log, s->deletion, s->deletion, apply_one, s->replay, err);
+    *deletes = replay_topic_uid(s->replay, s->options->topic) != uid;
+    return rc == 0 && *deletes ? open_state(s, err) : rc;
+}
+
 static int open_before_deletion(struct moment_search *s, dl_index_t oldest, struct err *err)
 {
     struct shipped_log log = *download_log(s->download);
     int rc = shipped_log_list(&log, FOLDER_LOG, &log.chunks, err);
-    do {
-        rc = rc != 0 ? rc : find_deletion(s, &log, oldest + 1, s->options->until_entry, err);
+    for (bool is_found = false; rc == 0 && !is_found;) {
+        rc = find_deletion(s, &log, oldest + 1, s->options->until_entry, err);
         s->options->until_entry = s->deletion > 0 ? s->deletion - 1 : oldest;
         rc = rc != 0 ? rc : open_state(s, err);
-    } while (rc == 0 && s->deletion > 0 && !has_topic(s) && replay_applied(s->replay) == s->deletion - 1);
+        if (rc != 0 || s->deletion == 0 || replay_applied(s->replay) != s->deletion - 1)
+            break;
+        rc = try_deletion(s, &log, &is_found, err);
+    }
     rows_release(&log.chunks);
     return rc;
 }

@@ -12,7 +12,13 @@
  * names any damage before the creation. */
 int topic_moment_open(struct download *d, struct command_options *options, const char *dir,
                       struct replay *replay, struct err *passed, struct err *err) MUSTCHECK;
-/* Returns true if the entry deletes the topic, and then sets its time. */
-bool topic_moment_is_deletion(const struct chunk_entry *entry, const char *topic, uint64_t *time_ms);
+/* A topic on one broker group. */
+struct topic_name {
+    const char *topic, *broker;
+};
+
+/* Returns true if the entry asks that group to delete the topic, and then sets its time. Only the state can tell
+ * whether it did. */
+bool topic_moment_may_delete(const struct chunk_entry *entry, struct topic_name name, uint64_t *time_ms);
 
 #endif

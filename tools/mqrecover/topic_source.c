@@ -135,6 +135,11 @@ static void on_arrival(void *arg, const struct topic *t, uint32_t queue_id, uint
         rows_add(&w->arrivals, &(uint64_t){queue_id});
 }
 
+static bool may_delete(const struct topic_source *source, const struct chunk_entry *entry)
+{
+    return topic_moment_may_delete(entry, (struct topic_name){source->topic, source->broker}, &(uint64_t){0});
+}
+
 static int follow(void *arg, const struct chunk_entry *entry, struct err *err)
 {
     struct walkers *both = arg;
@@ -143,11 +148,13 @@ static int follow(void *arg, const struct chunk_entry *entry, struct err *err)
     bool was_static = t && t->static_topic;
     int rc = !t && entry->head.kind == CMD_MESSAGES_DUE ? visit_dropped_timers(w, entry, err) : 0;
     both->has_given_up = false;
-    bool is_deletion = t && topic_moment_is_deletion(entry, w->source->topic, &(uint64_t){0});
-    if (is_deletion && walker_topic(w))
+    if (walker_topic(w) && may_delete(w->source, entry))
         w->source->on_deletion(w->source->arg, walker_topic(w));
-    *w->source->has_later_losses |= is_deletion && !walker_topic(w);
+    bool has_successor = t && !walker_topic(w);
+    uint32_t uid = t ? t->uid : 0;
     rc = rc != 0 ? rc : replay_entry(w->source->replay, entry, err);
+    *w->source->has_later_losses |=
+        has_successor && replay_topic_uid(w->source->replay, w->source->topic) != uid;
     rc = rc != 0 ? rc : walker_visit_arrivals(w, entry, err);
     rc = rc != 0 ? rc : walker_visit_arrivals(&both->outbox, entry, err);
     rc = rc != 0 ? rc : follow_decision(both, entry, err);
@@ -185,7 +192,7 @@ static int on_later_entry(void *arg, const struct chunk_entry *entry, struct err
                                         both->last_seen + 1, entry->head.index - 1),
                                 err);
     both->last_seen = entry->head.index;
-    both->is_deleted |= topic_moment_is_deletion(entry, w->source->topic, &(uint64_t){0});
+    both->is_deleted |= may_delete(w->source, entry);
     if (w->source->has_ended)
         note_waiting(both, entry);
     Ledgermq__Command__HalfEnd d = decision_of(entry);

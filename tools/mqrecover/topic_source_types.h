@@ -18,7 +18,7 @@ struct source_message {
 struct topic_source {
     const struct shipped_log *log;
     struct replay *replay; /* It stands at the moment, and has the topic. */
-    const char *topic;
+    const char *topic, *broker;
     const bool *is_wanted; /* For each of the first wanted_count queues; NULL wants every message. */
     uint32_t wanted_count;
     bool has_ended; /* No group continues this history, so what waits at its end is read too. */
@@ -27,7 +27,7 @@ struct topic_source {
         *given_up; /* It counts the transactions that were given up without a commit. They are not visited. */
     bool
         *has_later_losses; /* It is set if a later topic of that name was deleted, or has expired messages. */
-    /* It is called just before the state loses the topic. */
+    /* It is called before each entry with which the state may lose the topic. */
     void (*on_deletion)(void *arg, const struct topic *t);
     /* The message is lent. Any result but 0 ends the reading. */
     int (*visit)(void *arg, const struct source_message *m, struct err *err);

@@ -22,7 +22,7 @@ from library_client import batch_body, properties, send_fields
 from mqadmin import NAMESRV, NAMESRV_PORT, admin, await_registered
 from recovery import command, recover
 from s3_mock import S3Mock
-from scaling import STILL_WAITS, commit, output, owners, writable
+from scaling import CLUSTER, STILL_WAITS, commit, output, owners, writable
 from selection import long_case
 from static_topics import TOPIC_CONFIG, Cluster
 
@@ -293,7 +293,7 @@ def a_resize_keeps_every_key(root):
 
     make_topic(client, "late", queues=4)
     client.put("late", b"not carried", 3)
-    client.call(TOPIC_PUT, {"topic": "late", "readQueueNums": 2, "writeQueueNums": 2, "discard": "true"})
+    client.call(TOPIC_PUT, {"topic": "late", "readQueueNums": 2, "writeQueueNums": 2, "discard": "true", "force": "true"})
     restore(group, "--yes", topic="late")
     assert bodies(client, "late", 1) == [b"not carried"]
 
@@ -356,6 +356,31 @@ def a_static_queue_comes_back_in_order(root):
 
 
 @long_case
+def a_deletion_that_the_group_has_followed_late_counts(root):
+    """In the second round, a new topic has taken the name when the group returns."""
+    cluster = two_groups(root)
+    b = cluster.groups["b"]
+    make_topic(cluster.at("b"), "U")
+    cluster.at("b").put("U", b"trial")
+    delete(cluster.at("b"), "U")
+    for body in b"deleted", b"replaced":
+        admin("updateTopic", "-c", CLUSTER, "-t", "U", "-r", "1", "-w", "1")
+        cluster.at("b").put("U", body)
+        b.end()
+        until(lambda: writable("U") == "a", "the route has lost the group")
+        admin("deleteTopic", "-c", CLUSTER, "-t", "U")
+        if body == b"replaced":
+            admin("updateTopic", "-c", CLUSTER, "-t", "U", "-r", "1", "-w", "1")
+        b.start()
+        cluster.wait()
+        until(lambda: code_of(cluster.at("b").pull, "U", 0, 0) != 0, "the group has followed")
+        target = body.decode()
+        make_topic(cluster.at("b"), target)
+        until(lambda target=target: code_of(writable, target) == 0, "the target has a route")
+        assert "Done." in restore(b, "--to", target, "--yes", topic="U")
+        assert bodies(cluster.at("b"), target) == [body]
+
+
 def no_copy_is_made_while_a_group_of_the_topic_is_down(root):
     """That group may have the copy already, or a newer value."""
     cluster = two_groups(root)
@@ -378,7 +403,8 @@ def a_target_must_be_readable_and_stay_the_same(root):
         make_topic(client, "T", COMPACTED)
         client.put("T", b"old", 1, properties(KEYS="a"))
         delete(client)
-        client.call(TOPIC_PUT, {"topic": "Hidden", "readQueueNums": 1, "writeQueueNums": 2, "attributes": COMPACTED})
+        client.call(TOPIC_PUT, {"topic": "Hidden", "readQueueNums": 1, "writeQueueNums": 2, "attributes": COMPACTED,
+                                "force": "true"})
         assert "no writable and readable queue" in restore(group, "--to", "Hidden", "--yes", want=1)
 
         def replace_target(forward):
@@ -793,7 +819,8 @@ TESTS = (the_store_serves_as_scratch_without_var_tmp,
          no_copy_is_made_while_a_group_of_the_topic_is_down, a_static_queue_keeps_its_newest_value,
          a_copy_goes_to_its_logical_queue_on_any_group, a_target_must_be_readable_and_stay_the_same,
          a_recalled_timer_is_no_retry_of_its_original, clocks_drop_a_value_only_on_request,
-         clocks_replace_a_value_only_on_request, the_last_topic_of_a_name_comes_back, a_young_origin_hides_no_earlier_loss)
+         clocks_replace_a_value_only_on_request, the_last_topic_of_a_name_comes_back, a_young_origin_hides_no_earlier_loss,
+         a_deletion_that_the_group_has_followed_late_counts)
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in TESTS]))
