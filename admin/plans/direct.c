@@ -286,7 +286,6 @@ int preview_direct_topic_list(struct plan *p, struct err *err)
                                           .value_of = topics_value_of,
                                           .run_max = UINT32_MAX,
                                           .write = write_topic_list};
-    p->resizing = RESIZING_NEVER;
     int rc = read_list(p, &topic_kind, "topicName", err);
     struct step *s = p->steps;
     for (const struct json *entry = json_first(p->args, "list"); entry && rc == 0; entry = entry->next, s++) {

@@ -58,7 +58,8 @@ static int ask_resize(struct plan *p, const struct step *s, struct resize_order 
     if (!p->context.target)
         return rc;
     if (rc == ERR_INVALID)
-        return err_set(err, rc, "%s; --force does it anyway", err->text);
+        return err_set(err, rc, "%s; %s--force does it anyway", err->text,
+                       json_get(p->args, "list") ? "updateTopic " : "");
     if (rc == 0 && out->ordered && order.broker_count == 0)
         return err_set(err, ERR_INVALID,
                        "keeping the order of keys wants -n, to see which brokers have the topic");

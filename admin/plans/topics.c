@@ -331,6 +331,8 @@ static int put_topic(struct plan *p, const struct step *s, struct err *err)
     struct resize_order queues;
     if (topic_effects_resize(p, s, &queues))
         resize_put_fields(&q, &queues);
+    else if (p->resizing == RESIZING_NEVER)
+        remoting_put_bool(&q, FIELD_FORCE, true);
     if (queues.discards)
         remoting_put_bool(&q, "discard", true);
     struct bld changes = bld_of(PLAN_TEXT_MAX_BYTES);

@@ -109,7 +109,8 @@ def check_promises(past, old, port, let_time_pass):
     """Each acknowledged message arrives, no more often than in RocketMQ, and POP consumers get all that they still owe."""
     client, producer = brokers.Client(port), brokers.Client(port)
     for topic in past.topics:  # This shows the queues that a topic has lost.
-        client.call(PUT_TOPIC, {"topic": topic, "readQueueNums": QUEUES_MAX, "writeQueueNums": QUEUES_MAX, "perm": 6})
+        client.call(PUT_TOPIC, {"topic": topic, "readQueueNums": QUEUES_MAX, "writeQueueNums": QUEUES_MAX, "perm": 6,
+                                "force": "true"})
     view = View(client)
     before = old.bodies() | view.bodies()
     positions = {record.body: record.position for _, found in view.queues.values() for record in found.values()}

@@ -112,7 +112,8 @@ class Endpoint(Session):
 
     def configure_topic(self, read, write, perm):
         attributes = f"+message.type={self.type}"
-        return outcome(self.put_topic(readQueueNums=read, writeQueueNums=write, perm=perm, attributes=attributes).code)
+        return outcome(self.put_topic(readQueueNums=read, writeQueueNums=write, perm=perm, attributes=attributes,
+                                      force=True).code)
 
     def await_route(self, read, write, perm):
         """RocketMQ's proxy caches routes. It learns of a topic from the nameserver."""

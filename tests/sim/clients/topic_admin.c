@@ -33,8 +33,10 @@ static void begin_topic_request(const struct topic_admin *a, struct remoting_out
     remoting_put_str(out, "topic", str_of(a->opts.name));
     remoting_put_i64(out, "readQueueNums", (int64_t)queues);
     remoting_put_i64(out, "writeQueueNums", (int64_t)queues);
-    if (a->opts.resizing < RESIZES_IN_PHASES)
+    if (a->opts.resizing < RESIZES_IN_PHASES) {
+        remoting_put_bool(out, "force", true);
         return;
+    }
     remoting_put_i64(out, "graceMs", GRACE_MS);
     remoting_put_bool(out, "keepOrder", a->opts.resizing == RESIZES_IN_ORDER);
 }

@@ -109,7 +109,7 @@ class Cluster:
 
 
 def create(client, topic, queues=4):
-    client.call(CREATE_TOPIC, {"topic": topic, "readQueueNums": queues, "writeQueueNums": queues, "perm": 6})
+    client.call(CREATE_TOPIC, {"topic": topic, "readQueueNums": queues, "writeQueueNums": queues, "perm": 6, "force": "true"})
 
 
 def attempt(client, *request):

@@ -47,7 +47,7 @@ class Subject:
         until(lambda: self.client.receive(poll_ms=0).code == grpc.NOT_FOUND, "the consumer reaches its topic")
 
     def resize(self, queues):
-        fields = {"topic": self.name, "readQueueNums": queues, "writeQueueNums": queues, "perm": 6}
+        fields = {"topic": self.name, "readQueueNums": queues, "writeQueueNums": queues, "perm": 6, "force": "true"}
         self.wire.call(PUT_TOPIC, fields | {"attributes": f"+message.type={self.kind}"})
 
     def put(self, body, flag=0, queue=0, born_ms=None):

@@ -21,7 +21,7 @@ FILLER = b"f" * 100000
 
 def make_topic(client, name, attributes="", queues=2):
     fields = {"topic": name, "defaultTopic": "TBW102", "readQueueNums": queues, "writeQueueNums": queues, "perm": 6}
-    client.call(TOPIC_PUT, fields | {"attributes": attributes})
+    client.call(TOPIC_PUT, fields | {"attributes": attributes, "force": "true"})
 
 
 def bounds(client, topic, queue=0):

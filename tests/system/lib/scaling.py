@@ -29,7 +29,7 @@ def create(queues, groups, topic="T"):
 
 def ordinary(cluster, topic, groups, **fields):
     for name in groups:
-        cluster.at(name).call(TOPIC_PUT, {"topic": topic, "readQueueNums": 1, "writeQueueNums": 1} | fields)
+        cluster.at(name).call(TOPIC_PUT, {"topic": topic, "readQueueNums": 1, "writeQueueNums": 1, "force": "true"} | fields)
 
 
 def commit(cluster, name, topic, offset, group="g"):

@@ -168,7 +168,7 @@ def everything(root):
     assert [client.read_all("reborn", queue) for queue in (0, 1, 7)] == [[b"new"], [], []]
     assert code_of(target.json, TOPIC, topic="removed") == NO_TOPIC
     assert target.json(TOPIC, topic="shrunk") == store.topics["shrunk"]
-    client.call(PUT_TOPIC, {"topic": "shrunk", "readQueueNums": 6})
+    client.call(PUT_TOPIC, {"topic": "shrunk", "readQueueNums": 6, "force": "true"})
     assert client.read_all("shrunk", 5) == [b"beyond"]
     groups = target.json(GROUPS)
     assert groups["forbiddenTable"] == store.forbidden and groups["subscriptionGroupTable"]["billing"]["retryMaxTimes"] == 3

@@ -36,7 +36,8 @@ class Scene:
         self.client.call(SET_CONFIG, body=f"brokerPermission={permission}".encode())
 
     def topic(self, name, read=4, write=4, perm=6, **fields):
-        self.client.call(PUT_TOPIC, {"topic": name, "readQueueNums": read, "writeQueueNums": write, "perm": perm} | fields)
+        queues = {"readQueueNums": read, "writeQueueNums": write, "force": "true"}
+        self.client.call(PUT_TOPIC, {"topic": name, "perm": perm} | queues | fields)
 
     def half(self, name, body=None, **fields):
         """Returns the fields that commit it."""

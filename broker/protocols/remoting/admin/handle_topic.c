@@ -22,6 +22,7 @@
 #include "common/json/json_fields.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_places.h"
+#include "common/protocol/resize.h"
 #include "proto/command.pb-c.h"
 
 #define LIST_NODES_MAX 400000u
@@ -75,7 +76,8 @@ struct topic_wish {
     char attributes[ATTRIBUTES_JSON_SIZE]; /* JSON object, or "" */
     char *attributes_before;               /* lent by the state */
     int64_t read_queues, write_queues, perm, sys_flag;
-    bool order;
+    int64_t grace_ms; /* It is negative if the queues change at once, or not at all. */
+    bool order, keep_order;
 };
 
 /* RocketMQ's tools send order=false if their user has said nothing, so only inheritOrder=false declines the flag. */
@@ -134,6 +136,37 @@ static uint32_t final_read_queues(const struct request *req, const struct topic 
     return goes_on ? old->resize->read_queues : (uint32_t)t->read_queues;
 }
 
+/* Returns true if the request sets any queue counts at once. A migration copies RocketMQ's as they are. */
+static bool is_forced(const struct request *req)
+{
+    const struct front *f = req->context;
+    return remoting_bool_or(req->cmd, FIELD_FORCE, false) || standby_is_on(f->settings, f->state);
+}
+
+/* Decides whether the queues change in phases (resizes.h). They do for RocketMQ's tools too, which name no grace. */
+static int plan_resize(const struct request *req, const struct topic *old, struct topic_wish *t,
+                       struct err *err)
+{
+    const struct front *f = req->context;
+    struct resize_wish wish = {(uint32_t)t->read_queues, (uint32_t)t->write_queues,
+                               remoting_bool_or(req->cmd, "keepOrder", false),
+                               remoting_bool_or(req->cmd, "becomesOrdered", false)};
+    bool stays = old && (old->static_topic ||
+                         (wish.read_queues == old->read_queues && wish.write_queues == old->write_queues));
+    t->grace_ms = remoting_i64_or(req->cmd, "graceMs", -1);
+    if (t->grace_ms > RESIZE_GRACE_MAX_MS)
+        return err_set(err, ERR_INVALID, "graceMs must be 0..%u", RESIZE_GRACE_MAX_MS);
+    if (t->grace_ms < 0 && (stays || is_forced(req)))
+        return 0;
+    struct resize_plan plan;
+    int rc = state_resize_plan(f->state, str_of(t->name), wish, &plan, err);
+    /* Apply goes by the topic's old settings, so the entry must ask for what the new ones imply. */
+    t->keep_order = wish.keep_order || (wish.becomes_ordered && plan.ordered);
+    if (t->grace_ms < 0 && old)
+        t->grace_ms = RESIZE_GRACE_MS;
+    return rc;
+}
+
 /* Check the wish, and work out its attributes (attributes.h). False: the request was answered. */
 static bool complete_wish(const struct request *req, struct topic_wish *t, struct str text,
                           const struct json *map)
@@ -154,35 +187,24 @@ static bool complete_wish(const struct request *req, struct topic_wish *t, struc
         fault = err.text;
     if (!fault && resizer_check_kept(req, old, final_read_queues(req, old, t), t->attributes, &err) != 0)
         fault = err.text;
+    if (!fault && plan_resize(req, old, t, &err) != 0)
+        fault = err.text;
     if (fault)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "%s: %s", t->name, fault);
     return !fault;
 }
 
-/* With the field graceMs the queues change in phases (resizes.h); without it at once, as in RocketMQ. */
-static void propose_put(const struct request *req, Ledgermq__Command__TopicPut *put, proposed_fn done)
+static void propose_put(const struct front *f, const struct topic_wish *t, Ledgermq__Command__TopicPut *put,
+                        proposed_fn done, void *ctx)
 {
-    const struct front *f = req->context;
-    int64_t grace_ms = remoting_i64_or(req->cmd, "graceMs", -1);
     Ledgermq__Command__TopicResize resize = LEDGERMQ__COMMAND__TOPIC_RESIZE__INIT;
     resize.put = put;
-    resize.grace_ms = (uint32_t)grace_ms;
-    struct resize_wish wish = {put->topic->read_queues, put->topic->write_queues,
-                               remoting_bool_or(req->cmd, "keepOrder", false),
-                               remoting_bool_or(req->cmd, "becomesOrdered", false)};
-    struct resize_plan plan = {0};
-    struct err err;
-    int rc = grace_ms >= 0 ? state_resize_plan(f->state, str_of(put->topic->name), wish, &plan, &err) : 0;
-    /* Apply goes by the topic's old settings, so the entry must ask for what the new ones imply. */
-    resize.keep_order = wish.keep_order || (wish.becomes_ordered && plan.ordered);
-    if (grace_ms > RESIZE_GRACE_MAX_MS)
-        reply_code(&req->reply, RC_INVALID_PARAMETER, "graceMs must be 0..%u", RESIZE_GRACE_MAX_MS);
-    else if (rc != 0)
-        reply_code(&req->reply, RC_INVALID_PARAMETER, "%s", err.text);
-    else if (grace_ms >= 0 && state_level(f->state) >= LEVEL_BACKLOG)
-        propose_command(f->proposals, CMD_TOPIC_RESIZE, &resize.base, done, gate_keep(req));
+    resize.grace_ms = (uint32_t)t->grace_ms;
+    resize.keep_order = t->keep_order;
+    if (t->grace_ms >= 0 && state_level(f->state) >= LEVEL_BACKLOG)
+        propose_command(f->proposals, CMD_TOPIC_RESIZE, &resize.base, done, ctx);
     else
-        propose_command(f->proposals, CMD_TOPIC_PUT, &put->base, done, gate_keep(req));
+        propose_command(f->proposals, CMD_TOPIC_PUT, &put->base, done, ctx);
 }
 
 /* A send that is not yet applied may fill a queue that the check found empty, so apply checks again. */
@@ -232,9 +254,9 @@ static void propose_wish(const struct request *req, struct topic_wish *t, struct
     if (joint && needs_push)
         joint_on_success(joint, respond_after_push);
     if (joint)
-        propose_command(f->proposals, CMD_TOPIC_PUT, &put.base, joint_done, joint);
+        propose_put(f, t, &put, joint_done, joint);
     else
-        propose_put(req, &put, needs_push ? push_if_applied : front_on_topic_put);
+        propose_put(f, t, &put, needs_push ? push_if_applied : front_on_topic_put, gate_keep(req));
 }
 
 void handle_topic_put(struct request *req)

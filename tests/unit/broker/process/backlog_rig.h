@@ -34,7 +34,7 @@ static inline void refused(int32_t code, const char *words)
 static inline void force_queues(uint32_t queues)
 {
     succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", text(queues), "writeQueueNums",
-                  text(queues)));
+                  text(queues), "force", "true"));
 }
 
 /* The body is the number. Returns the queue that has got it. */

@@ -70,7 +70,8 @@ static void let_the_time_pass(void)
 
 static void put_topic(const char *read, const char *write)
 {
-    rig_ask(++last, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", read, "writeQueueNums", write);
+    rig_ask(++last, UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", read, "writeQueueNums", write,
+            "force", "true");
     ends_with(RC_SUCCESS);
 }
 

@@ -10,7 +10,7 @@
 static void set_queues(const char *read, const char *write)
 {
     expect(RC_SUCCESS, UPDATE_AND_CREATE_TOPIC, NULL, "topic", "T", "readQueueNums", read, "writeQueueNums",
-           write);
+           write, "force", "true");
 }
 
 /* Stores so many equal messages in one entry. */

@@ -171,6 +171,48 @@ START_TEST(read_queues_go_when_all_groups_are_through)
 }
 END_TEST
 
+/* These requests have only RocketMQ's fields. */
+static int32_t put_as_rocketmq(bool in_list, const char *name, uint32_t read, uint32_t write)
+{
+    if (!in_list)
+        return call(UPDATE_AND_CREATE_TOPIC, "topic", name, "readQueueNums", text(read), "writeQueueNums",
+                    text(write));
+    char body[160];
+    snprintf(body, sizeof body, "{topicConfigList:[{topicName:\"%s\",readQueueNums:%u,writeQueueNums:%u}]}",
+             name, read, write);
+    rig_again(ASKED);
+    rig_ask_body(ASKED, UPDATE_AND_CREATE_TOPIC_LIST, str_of(body), NULL);
+    return await_answer();
+}
+
+START_TEST(rocketmqs_tools_remove_only_queues_that_are_read)
+{
+    begin_at(LEVEL_NEWEST, 16);
+    send_number(15, 0, "");
+    commit("g", "T", 15, 0);
+    succeeds(put_as_rocketmq(_i, "T", 8, 8));
+    let_grace_pass();
+    look();
+    ck_assert(topic()->read_queues == 16 && topic()->write_queues == 8);
+    commit("g", "T", 15, 1);
+    look();
+    ck_assert_uint_eq(topic()->read_queues, 8);
+}
+END_TEST
+
+START_TEST(rocketmqs_tools_neither_hide_messages_nor_move_ordered_keys)
+{
+    begin_at(LEVEL_NEWEST, 4);
+    refused(put_as_rocketmq(_i, "T", 4, 8), "hide messages");
+    refused(put_as_rocketmq(_i, "New", 4, 8), "hide messages");
+    send_number(0, 0, "");
+    lock();
+    refused(put_as_rocketmq(_i, "T", 6, 6), "multiple");
+    succeeds(put_as_rocketmq(_i, "T", 8, 8));
+    ck_assert_uint_eq(send_number(5, 0, ""), 1);
+}
+END_TEST
+
 START_TEST(one_message_in_any_queue_that_goes_keeps_them_all)
 {
     begin_at(LEVEL_NEWEST, 5);
@@ -354,6 +396,8 @@ int main(void)
     tcase_add_loop_test(t, no_key_overtakes_itself, 0, 4);
     tcase_add_test(t, who_waits_and_how_long);
     tcase_add_test(t, read_queues_go_when_all_groups_are_through);
+    tcase_add_loop_test(t, rocketmqs_tools_remove_only_queues_that_are_read, 0, 2);
+    tcase_add_loop_test(t, rocketmqs_tools_neither_hide_messages_nor_move_ordered_keys, 0, 2);
     tcase_add_loop_test(t, one_message_in_any_queue_that_goes_keeps_them_all, 2, 5);
     tcase_add_test(t, nobody_waits_for_what_has_expired);
     tcase_add_loop_test(t, the_oldest_of_several_old_queues_counts, 0, 3);

@@ -312,11 +312,11 @@ END_TEST
 
 START_TEST(a_topic_is_as_it_was_made)
 {
-    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "A", "readQueueNums", "5", "writeQueueNums", "6", "perm",
+    rig_ask(1, UPDATE_AND_CREATE_TOPIC, "topic", "A", "readQueueNums", "6", "writeQueueNums", "5", "perm",
             "4", "topicFilterType", "MULTI_TAG", "topicSysFlag", "2", "order", "true", "attributes",
             "+message.type=FIFO,-gone,+queue.type=SimpleCQ");
     rig_ask_body(2, UPDATE_AND_CREATE_TOPIC_LIST,
-                 STR("{\"topicConfigList\":[{\"topicName\":\"B\",\"readQueueNums\":5,\"writeQueueNums\":6,"
+                 STR("{\"topicConfigList\":[{\"topicName\":\"B\",\"readQueueNums\":6,\"writeQueueNums\":5,"
                      "\"perm\":4,\"topicFilterType\":\"MULTI_TAG\",\"topicSysFlag\":2,\"order\":true}]}"),
                  NULL);
     rig_ask(3, UPDATE_AND_CREATE_TOPIC, "topic", "C"); /* nothing said: RocketMQ's defaults */
@@ -327,8 +327,8 @@ START_TEST(a_topic_is_as_it_was_made)
         rig_ask(10 + i, GET_TOPIC_CONFIG, "topic", names[i]);
         const struct json *t = body_of(10 + i);
         bool said = i < 2;
-        ck_assert_int_eq(json_get_i64(t, "readQueueNums", 0), said ? 5 : 8);
-        ck_assert_int_eq(json_get_i64(t, "writeQueueNums", 0), said ? 6 : 8);
+        ck_assert_int_eq(json_get_i64(t, "readQueueNums", 0), said ? 6 : 8);
+        ck_assert_int_eq(json_get_i64(t, "writeQueueNums", 0), said ? 5 : 8);
         ck_assert_int_eq(json_get_i64(t, "perm", 0), said ? 4 : 6);
         ck_assert_int_eq(json_get_i64(t, "topicSysFlag", -1), said ? 2 : 0);
         ck_assert_int_eq(json_get_bool(t, "order", !said), said);
@@ -365,8 +365,8 @@ START_TEST(limits_of_a_topic)
     const char *field = topic_limits[_i].field;
     bool named = strcmp(field, "topic") == 0;
     for (int bad = 0; bad < 2; bad++) {
-        rig_ask(bad, UPDATE_AND_CREATE_TOPIC, field, bad ? topic_limits[_i].bad : topic_limits[_i].good,
-                named ? NULL : "topic", "A");
+        rig_ask(bad, UPDATE_AND_CREATE_TOPIC, "force", "true", field,
+                bad ? topic_limits[_i].bad : topic_limits[_i].good, named ? NULL : "topic", "A");
         rig_settle();
         rig_expect(bad, bad ? RC_INVALID_PARAMETER : RC_SUCCESS);
     }

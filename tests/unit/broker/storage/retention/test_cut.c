@@ -73,7 +73,7 @@ START_TEST(a_hidden_queue_is_not_kept_and_waits_only_for_those_who_began_it)
     commit("other", "T", 1, 1);
     keep_forever();
     succeeds(call(UPDATE_AND_CREATE_TOPIC, "topic", "T", "readQueueNums", "3", "writeQueueNums", "3",
-                  "discard", "true"));
+                  "discard", "true", "force", "true"));
     expect_cost("", "'messages':7,'kept':2,'unread':6,'readers':["
                     "{'group':'began','unread':6},{'group':'other','unread':1}]");
     expect_cost(",fromQueue:1", "'messages':2,'kept':2,'unread':2,'readers':["
