@@ -20,6 +20,7 @@
 
 #define STALLED_US          (30 * SECOND - MS)
 #define NEARLY_FULL_PERCENT 83u
+#define CARRYING_SEGMENTS   2u /* Sends are refused when only the room for carrying is left. */
 
 /* From this entry on the log is kept from `begin` on. */
 struct step {
@@ -77,8 +78,10 @@ static bool is_nearly_full(struct replica *r)
 {
     struct dl_space space;
     dl_store_space(r->store, &space);
+    bool carries = !r->w->tune.archives && state_level(replica_state(r)) >= LEVEL_OWED;
+    uint64_t needed = space.needed + (carries ? CARRYING_SEGMENTS * (uint64_t)r->settings.segment_bytes : 0);
     return space.used * 100 >= (space.used + space.available) * NEARLY_FULL_PERCENT ||
-           space.available < space.needed || !space.room;
+           space.available < needed || !space.room;
 }
 
 static bool may_be_given_up(struct forgetting *f, struct replica *leader, dl_peer_t id)
