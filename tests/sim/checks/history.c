@@ -377,8 +377,9 @@ void history_read_bounds(struct history *h, struct replica *r, uint32_t queue, u
                    "B9: n%u, a leader with a lease, says queue %u ends at %llu; %llu was acknowledged before",
                    replica_id(r) - 1, queue, (unsigned long long)max, (unsigned long long)q->acked_max - 1);
     /* A segment that was trimmed may be back after a power cut, while the index has forgotten its messages. */
-    dl_pos_t gone = h->w->tune.archives ? forgetting_deleted_before(h->w->forgetting, false)
-                                        : MAX(replica_forgotten(r), forgetting_trimmed_before(h->w->forgetting));
+    dl_pos_t gone = h->w->tune.archives
+                        ? forgetting_deleted_before(h->w->forgetting, false)
+                        : MAX(replica_forgotten(r), forgetting_trimmed_before(h->w->forgetting));
     /* A restarted follower may not know yet that the archive has them. The leader answers such pulls. */
     const struct state *state = replica_state(r);
     if (state_is_behind_deletion(state) && !dl_node_can_read(replica_node(r)) &&

@@ -19,7 +19,7 @@ struct topic_history {
     bool is_lite;
     uint64_t stall_us, progress_us;
     uint64_t subscribed_us; /* It may be NEVER. */
-    struct ring messages; /* It has a struct topic_message for each number. */
+    struct ring messages;   /* It has a struct topic_message for each number. */
     struct {
         struct queue_watch watch;
         struct ring numbers; /* It has a uint64_t for each offset. */
@@ -289,7 +289,8 @@ struct topic_history *topic_history_new(struct world *w, const char *name, uint6
 {
     static const struct monitor_ops ops = {on_apply, is_waiting, release};
     struct topic_history *h = monitor_new(w, &ops, sizeof *h);
-    *h = (struct topic_history){.w = w, .name = name, .stall_us = stall_us, .subscribed_us = NEVER, .is_lite = is_lite};
+    *h = (struct topic_history){
+        .w = w, .name = name, .stall_us = stall_us, .subscribed_us = NEVER, .is_lite = is_lite};
     for (uint32_t queue = 0; queue < TOPIC_QUEUES_MAX; queue++)
         h->queues[queue].watch = (struct queue_watch){.topic = name, .queue = queue};
     world_after(w, WATCH_US, check_progress, h, 0, 0);

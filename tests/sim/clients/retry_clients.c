@@ -62,8 +62,10 @@ static void on_sent_back(void *arg, uint64_t unused, const struct remoting_cmd *
     const struct failure *f = &c->failures[c->failure_count - 1];
     (void)unused;
     /* Retention may have deleted the message since its pull, or it may be corrupt. */
-    bool cannot_be_read = answer && answer->code == RC_SYSTEM_ERROR && !c->sends_copy &&
-                          (f->position < MAX(forgetting_begin(w->forgetting), forgetting_trimmed_before(w->forgetting)) || world_reads_may_fail(w));
+    bool cannot_be_read =
+        answer && answer->code == RC_SYSTEM_ERROR && !c->sends_copy &&
+        (f->position < MAX(forgetting_begin(w->forgetting), forgetting_trimmed_before(w->forgetting)) ||
+         world_reads_may_fail(w));
     bool is_confirmed = !cannot_be_read && answer_is_success(w, "a send-back", answer);
     if (is_confirmed)
         retry_history_confirmed(c->all->history, f->number, f->retries);
@@ -164,7 +166,8 @@ static void send_request(void *arg, uint64_t has_committed, uint64_t unused)
     const char *group = topic_history_name(c->all->topic);
     (void)unused;
     struct remoting_out out;
-    bool rests = c->all->route->group_is_away || (c->failure_count == 0 && c->queue >= c->all->route->read_queues);
+    bool rests =
+        c->all->route->group_is_away || (c->failure_count == 0 && c->queue >= c->all->route->read_queues);
     if (rests || !channel_connect(c->channel)) {
         go_on(c);
     } else if (c->failure_count > 0) {

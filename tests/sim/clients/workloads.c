@@ -204,9 +204,9 @@ static const struct workload_kind {
     const char *name;
     void (*plan)(struct workload *load);
 } kinds[] = {
-    {"pop", plan_pop},         {"fifo", plan_fifo},       {"priority", plan_priority},
-    {"resize", plan_resize},   {"lite", plan_lite},       {"grpc", plan_grpc},
-    {"orderly", plan_orderly}, {"retries", plan_retries}, {"quota", plan_quota},
+    {"pop", plan_pop},         {"fifo", plan_fifo},           {"priority", plan_priority},
+    {"resize", plan_resize},   {"lite", plan_lite},           {"grpc", plan_grpc},
+    {"orderly", plan_orderly}, {"retries", plan_retries},     {"quota", plan_quota},
     {"stopped", plan_stopped}, {"forgotten", plan_forgotten},
 };
 #define KINDS (sizeof kinds / sizeof kinds[0])

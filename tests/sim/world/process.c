@@ -237,8 +237,11 @@ struct worker *__wrap_worker_new(struct loop *p, const char *name, uint32_t thre
     ENSURE(p->worker_count < WORKERS_MAX);
     struct worker_slot *s = &p->workers[p->worker_count++];
     /* One thread would never keep up with the prefetching of the archive. */
-    *s = (struct worker_slot){
-        .p = p, .name = name, .overlap = strcmp(name, "fetch") == 0 ? threads : 1, .worker = worker_new_manual(on_submit, s), .ran_end = &s->ran};
+    *s = (struct worker_slot){.p = p,
+                              .name = name,
+                              .overlap = strcmp(name, "fetch") == 0 ? threads : 1,
+                              .worker = worker_new_manual(on_submit, s),
+                              .ran_end = &s->ran};
     return s->worker;
 }
 
