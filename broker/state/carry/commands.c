@@ -5,8 +5,8 @@
  *   LOG_CARRY     holds an object with such messages. It either has those of the log's oldest part, which it deletes
  *                 in the same step, or replaces earlier objects, so that the log around them can go
  *
- * A topic whose first span is SERIES_CARRIED has each offset between a queue's minimum and the start of the log in a
- * run of such an object. The leader keeps that true by deleting only through LOG_CARRY while there are such offsets.
+ * Invariant: if a topic's first span is SERIES_CARRIED, carried objects cover all offsets from each queue's minimum to
+ * the start of the log. So while the log's oldest part has offsets to keep, the leader deletes it only by LOG_CARRY.
  */
 #include <sys/param.h>
 

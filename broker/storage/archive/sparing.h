@@ -1,6 +1,6 @@
 /*
- * sparing.h - takes back the expiry of objects in which a topic has messages that are owed (owed.h). A topic expires
- * from its oldest object on, so its later ones stay too. Its own retention spares nothing. Leader; loop thread.
+ * sparing.h - keeps the cleaner from expiring an object with owed messages (owed.h). A topic expires from its oldest
+ * object on, so its later ones stay too. A topic with its own retention is not spared. Leader; loop thread.
  */
 #ifndef BROKER_ARCHIVE_SPARING_H
 #define BROKER_ARCHIVE_SPARING_H

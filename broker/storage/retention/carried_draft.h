@@ -2,8 +2,8 @@
  * carried_draft.h - chooses the messages of the next carried object: from the index for a stretch of the log, or from
  * the carried objects that it replaces.
  *
- * It takes all from each queue's minimum on. Only of a topic that owes messages through light queues it leaves out
- * those that nobody is owed, whose offsets then read as those of a compacted topic do. Leader; loop thread.
+ * It takes every message from each queue's minimum offset on. The exception is a parent of light queues: its messages
+ * that nobody is owed are left out, which leaves gaps in its offsets, as compaction does. Leader; loop thread.
  */
 #ifndef BROKER_RETENTION_CARRIED_DRAFT_H
 #define BROKER_RETENTION_CARRIED_DRAFT_H

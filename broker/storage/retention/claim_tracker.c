@@ -173,7 +173,7 @@ static bool could_have_read(const struct front *f, struct str group, const struc
            !state_banned(f->state, group, t) && !state_drain_of(f->state, group, t->uid);
 }
 
-/* A topic's own retention passes the offsets of groups that are owed, too, so there they prove nothing. */
+/* A topic's own retention also deletes past the offsets of active groups, so no group counts as behind there. */
 static bool is_behind(const struct state *state, const struct progress *p)
 {
     if (reserve_kept_minutes(p->topic->reserve_minutes, p->topic->is_compacted) != RESERVE_DEFAULT)

@@ -32,7 +32,7 @@ static const enum claim_reason reason_of_mark[] = {
     [CLAIM_MARK_INHERITED] = CLAIM_INHERITED,
 };
 
-/* The outbox's offsets say what the broker has yet to forward. The last two are RocketMQ's monitor and proxy. */
+/* The outbox's offsets say what the broker has yet to forward. The two names are RocketMQ's monitor and proxy. */
 static bool is_system_group(struct str group)
 {
     return (internal_group(group) && !str_is(group, TOPIC_OUTBOX)) || str_is(group, "__MONITOR_CONSUMER") ||

@@ -35,7 +35,7 @@ enum claim_reason {
 
 /* Returns why claim_of answers as it does. */
 enum claim_reason claim_reason_of(const struct front *f, struct str group, const struct topic *t);
-/* These three return constant texts: a word for programs, another, and a phrase for people. */
+/* These return constant texts. Programs read the two names, and people the reason's text. */
 const char *claim_name(enum claim claim);
 const char *claim_reason_name(enum claim_reason reason);
 const char *claim_reason_text(enum claim_reason reason);

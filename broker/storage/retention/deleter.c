@@ -18,8 +18,8 @@
 #include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 
-/* Each byte that others write, or that is no longer owed, allows so many to be carried. A log that frees less than
- * that when it is turned over is left as it is. */
+/* Limits write amplification: each byte that clients write, or that is no longer owed, earns the credit to carry
+ * this many bytes. Without credit, the log is deleted only up to the next owed message. */
 #define CREDIT_FACTOR 32u
 #define SURVEY_SHARE  10u /* Surveys without a deletion take at most one part in so many of the time. */
 
@@ -50,8 +50,8 @@ struct deleter {
         dl_pos_t reported_to; /* The losses before this position have been reported. */
         uint64_t rests_until_ms;
         struct pressure pressure;
-        int64_t credit;       /* It is negative after an object that was larger than the rest. */
-        dl_pos_t credited_to; /* The log's end was here then, less all that was carried; 0 at first. */
+        int64_t credit;       /* Bytes that may still be carried. The last object may overdraw it. */
+        dl_pos_t credited_to; /* The log's end at the last credit, less all carried bytes; 0 at first. */
     } led;
     struct reserve reserve;
     char refusal[REPORT_TEXT_MAX];
@@ -296,7 +296,7 @@ static void earn_credit(struct deleter *d, uint64_t owed_before)
     led->credited_to = MAX(others_end, 1);
 }
 
-/* The reserve is for the largest holder that runs, because only that one can have to send before it commits. */
+/* The reserve goes to the largest holder with running consumers, because a stopped one sends nothing. */
 static void note_full(struct deleter *d)
 {
     const struct owed *owed = &d->measured;

@@ -20,7 +20,7 @@ struct disk_space_watch;
 struct mover;
 union addr;
 
-/* All positions say that the log before them goes, or may go. */
+/* Each position is a boundary, and its comment describes the log before it. */
 struct deletion_plan {
     dl_pos_t begin;    /* It has gone already. */
     dl_pos_t expired;  /* It is older than fileReservedTime. */
@@ -52,7 +52,7 @@ bool deleter_is_ready(const struct deleter *d);
 void deleter_start(struct deleter *d, const struct deletion_plan *plan);
 /* Call it after entries were applied. */
 void deleter_on_applied(struct deleter *d);
-/* This replica does not lead. */
+/* Call it while this replica does not lead. It forgets what was measured, and so refuses no sends. */
 void deleter_follow(struct deleter *d);
 
 /* As retention_holders and retention_note_consumer. */

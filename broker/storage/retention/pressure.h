@@ -2,9 +2,9 @@
  * pressure.h - weighs what is owed against the disk: whether carrying pays, whose sends are refused, and when that
  * will be.
  *
- * The capacity is the size that the log can reach before the disk refuses all sends. The disk is short in its last
- * sixteenth. If three quarters of the capacity are owed by then, the largest topics, which hold three quarters of
- * that, are refused, and the others go on in the rest. Leader; loop thread.
+ * The capacity is the size that the log can reach before the disk refuses all sends. The disk is short when 15/16 of
+ * it are used, and full when, besides, 3/4 of it are owed. Sends are then refused to the largest topics, which
+ * together hold 3/4 of the owed bytes. The other topics go on in the last sixteenth. Leader; loop thread.
  */
 #ifndef BROKER_RETENTION_PRESSURE_H
 #define BROKER_RETENTION_PRESSURE_H

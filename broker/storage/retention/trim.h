@@ -1,5 +1,5 @@
 /*
- * trim.h - before a deletion, records in the log from where on each topic outlives it (TOPICS_TRIM).
+ * trim.h - before a deletion, records in the log the first offset that each queue keeps (TOPICS_TRIM).
  *
  * A queue's minimum rises to its oldest owed message, or to the deletion's end if that comes first. What then lies
  * between the minimum and that end is the carrier's to keep (carry.h). A topic's own retention raises the minimums
