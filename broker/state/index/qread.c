@@ -80,11 +80,12 @@ static struct offset_range offset_at(const struct state *s, const struct topic_r
     }
     if (rc == 0)
         return (struct offset_range){*load, *load};
+    /* A trim raises the minimum before the log is deleted, so the log may have rows below it for any time. */
+    uint64_t min = t->archived ? archived_min(t, queue_id) : 0;
     struct offset_range local = local_offset_at(s, t, queue_id, position);
-    if (rc == ERR_AGAIN)
-        return (struct offset_range){archived_min(t, queue_id), local.high};
-    *load = local.low;
-    return local;
+    if (rc != ERR_AGAIN)
+        *load = MAX(local.low, min);
+    return (struct offset_range){rc == ERR_AGAIN ? min : *load, MAX(local.high, min)};
 }
 
 struct offset_range state_offset_at(const struct state *s, const struct topic *t, uint32_t queue_id,

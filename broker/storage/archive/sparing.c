@@ -41,6 +41,12 @@ static int check_queue(struct sparing *s, const struct topic *t, dl_pos_t positi
     return rc == 0 && from < end ? ERR_BUSY : rc;
 }
 
+/* Only the deletion of the log finds the topics of a plain light queue's messages. Until then any topic may have them. */
+static dl_pos_t light_from(const struct sparing *s, const struct topic *t)
+{
+    return MIN(owed_light_from(&s->owed, t), s->owed.plain_local_from);
+}
+
 static bool next_piece(void *arg)
 {
     struct sparing *s = arg;
@@ -51,7 +57,7 @@ static bool next_piece(void *arg)
         int rc = has_queue ? check_queue(s, t, live->expired.to) : 0;
         if (rc == ERR_AGAIN)
             return !s->loader.is_loading;
-        if (rc != 0 || (t && owed_light_from(&s->owed, t) < live->expired.to))
+        if (rc != 0 || (t && light_from(s, t) < live->expired.to))
             live->expired.to = 0;
         s->queue_id = has_queue ? s->queue_id + 1 : 0;
         s->index += !has_queue;

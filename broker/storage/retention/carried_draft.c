@@ -121,7 +121,6 @@ int carried_draft_collect(struct carried_draft *d, struct offset_loader *loader)
     if (d->is_in_queue)
         return collect_rows(d, loader, &kept);
     int rc = offset_loader_find(loader, kept.topic, d->queue_id, d->from, &first);
-    first = MAX(first, kept.min);
     d->range = (struct queue_range){queue, first, first};
     d->is_in_queue = rc == 0;
     return rc;

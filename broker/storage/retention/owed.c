@@ -26,7 +26,7 @@ void owed_begin(struct owed *o, struct expiry expiry, bool keeps_unread, dl_pos_
     o->expiry = expiry;
     o->keeps_unread = keeps_unread;
     o->before = before;
-    o->plain_from = OWED_NONE;
+    o->plain_from = o->plain_local_from = OWED_NONE;
     o->positions = ROWS_OF(dl_pos_t);
 }
 
@@ -145,6 +145,9 @@ void owed_add_light(struct owed *o, const struct light_queue *q, uint64_t offset
         return;
     dl_pos_t position = light_row_at(q, offset).position;
     if (q->topic_uid == 0) {
+        uint64_t local = MAX(offset, light_offset_at(s, q, state_log_begin(s)));
+        if (local < light_end(q))
+            o->plain_local_from = MIN(o->plain_local_from, light_row_at(q, local).position);
         o->plain_from = MIN(o->plain_from, position);
         o->plain_bytes += sum.bytes;
         o->bytes += sum.bytes;

@@ -53,7 +53,8 @@ struct owed {
 
     struct owed_topic *topics; /* a hash table */
     uint64_t bytes;
-    dl_pos_t plain_from; /* the oldest owed message of the plain light queues */
+    dl_pos_t plain_from;       /* the oldest owed message of the plain light queues */
+    dl_pos_t plain_local_from; /* the oldest of them in the log, where their topics are not known yet */
     uint64_t plain_bytes;
     struct holder largest_plain;
     struct rows positions; /* of all messages before `before` that are owed through a light queue, unsorted */

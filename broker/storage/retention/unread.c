@@ -271,6 +271,14 @@ static void begin_pass_over_topics(struct unread_survey *s, enum pass pass)
     s->next_cut = s->query.cuts;
 }
 
+/* Broadcasting consumers commit nothing, so offsets on their topics are left over. The group's other topics and its
+ * retries are not theirs. */
+static bool is_broadcast(const struct unread_survey *s, const struct progress *p)
+{
+    const struct client_group *members = clients_group(s->f->clients, CLIENT_CONSUMER, p->group);
+    return members && members->model.broadcasting && clients_subscription(members, str_of(p->topic->name));
+}
+
 static void next_with_offsets(struct unread_survey *s)
 {
     const struct progress *p = walk_next(&s->outer);
@@ -282,7 +290,7 @@ static void next_with_offsets(struct unread_survey *s)
             s->pass = PASS_LITE;
         else if (t)
             state_walk_progress_on_topic(s->f->state, str_of(t->name), &s->outer);
-    } else if (reader_tracker_counts_group(p->group) && !clients_broadcast(s->f->clients, p->group)) {
+    } else if (reader_tracker_counts_group(p->group) && !is_broadcast(s, p)) {
         begin_reader(s, p->topic, p->group, 0);
     }
 }

@@ -5,14 +5,16 @@ import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import light_client
 import mqadmin
 import owing
-from archives import Archived, Unarchived, bounds
+from archives import FILLER, Archived, Unarchived, bounds
 from brokers import run, until
 from owing import BODIES, bodies, commit, losses, read, send_all, subscribe
 from recovery import recover
 from selection import long_case
 
+UPDATE_CONFIG = 25
 DAY = 24 * 60  # minutes
 ONE_DAY = {"archiveReservedTime": 24, "archiveRestoreWindowMs": 1000}
 
@@ -52,6 +54,40 @@ def what_was_spared_expires_when_it_is_read(root):
     until(lambda: not read(group.client, "Orders"), "they expire")
 
 
+def a_light_queue_is_spared_while_the_log_has_it_too(root):
+    group = Archived(root, logMaxBytes=0, fileReservedTime=1000, **ONE_DAY).with_settable_clock()
+    group.start()
+
+    def fill_objects():
+        for _ in range(12):
+            group.client.put("filler", FILLER, queues=1)
+
+    fill_objects()
+    for body in BODIES:
+        light_client.send(group.client, "Devices", body, "%LMQ%a")
+    light_client.commit(group.client, "mqtt", "%LMQ%a", 0)
+    fill_objects()
+    until(lambda: group.archived_bytes("Devices"), "the archive has the messages")
+    group.pass_time(2 * DAY)
+    group.pass_time(60)
+    until(lambda: bounds(group.client, "filler")[0] > 0, "older messages expire")
+    group.client.call(UPDATE_CONFIG, body=b"logMaxBytes=1m")
+    let_all_expire(group)
+    assert light_client.read(group.client, "%LMQ%a") == dict(enumerate(BODIES))
+
+
+def an_archive_is_added_to_a_log_that_is_mostly_owed(root):
+    group = Unarchived(root)
+    (broker,) = group.replicas
+    group.start()
+    owing.stall_deletion(group.client)
+    broker.stop()
+    broker.settings["archiveUrl"] = group.settings["archiveUrl"]
+    group.start()
+    group.push_out()
+    assert read(group.client, "Orders", 1) == dict(list(enumerate(BODIES))[3:])
+
+
 @long_case
 def an_archive_is_added_and_given_up(root):
     mqadmin.new_group(root)
@@ -89,7 +125,9 @@ def an_archive_is_added_and_given_up(root):
     assert bodies(group.client, "Audit") == BODIES * 2
 
 
-TESTS = (every_kind_of_group_gets_its_messages, what_was_spared_expires_when_it_is_read, an_archive_is_added_and_given_up)
+TESTS = (every_kind_of_group_gets_its_messages, what_was_spared_expires_when_it_is_read,
+         a_light_queue_is_spared_while_the_log_has_it_too, an_archive_is_added_to_a_log_that_is_mostly_owed,
+         an_archive_is_added_and_given_up)
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in TESTS]))

@@ -57,6 +57,19 @@ def send_all(client, topic):
     return [int(client.call(SEND, send_fields(topic), body)[0]["msgId"][16:], 16) for body in BODIES]
 
 
+def stall_deletion(client):
+    """Leaves a log that is mostly owed, and so is not deleted, although queue 1 of Orders already begins at offset 3."""
+    make_topic(client, "Orders")
+    commit(client, "billing", "Orders", 0)
+    client.put("Orders", b"the oldest message is unread")
+    for body in BODIES:
+        client.put("Orders", body, 1)
+    commit(client, "billing", "Orders", 3, queue=1)
+    for _ in range(20):
+        client.put("Orders", archives.FILLER)
+    until(lambda: bounds(client, "Orders", 1)[0] == 3, "the messages that were read are trimmed")
+
+
 def pop(client, count, invisible_ms):
     fields = {"consumerGroup": "pops", "topic": "Popped", "queueId": 0, "maxMsgNums": count, "pollTime": 10000}
     fields |= {"invisibleTime": invisible_ms, "bornTime": int(time.time() * 1000)}

@@ -9,10 +9,11 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import light_client
+import light_client
 import mqadmin
 import owing
-from archives import SEEK_TIME, SEND_BACK, Unarchived, bounds, make_topic
-from brokers import OFFSET_GET, PULL, RAFT_TRANSFER, pull_fields, refusal, run, until
+from archives import FILLER, SEEK_TIME, SEND_BACK, Unarchived, bounds, make_topic
+from brokers import HEARTBEAT, OFFSET_GET, PULL, RAFT_TRANSFER, pull_fields, refusal, run, until
 from owing import BODIES, bodies, commit, losses, read, send_all, subscribe
 from recovery import back_up, recover
 from selection import long_case
@@ -104,6 +105,30 @@ def a_reset_goes_back_into_carried_messages(root):
     commit(client, "billing", "Orders", len(BODIES))
     turn_over(group)
     assert read(client, "Orders") == ALL
+
+
+def a_light_queue_is_carried_behind_a_stalled_deletion(root):
+    group = Unarchived(root)
+    group.start()
+    client = group.client
+    owing.stall_deletion(client)
+    client.put("Orders", b"for a device", 1, f"{light_client.DISPATCH}\x01%LMQ%a\x02")
+    light_client.commit(client, "mqtt", "%LMQ%a", 0)
+    commit(client, "billing", "Orders", len(BODIES) + 1, queue=1)
+    for _ in range(15):
+        client.put("Orders", FILLER)
+    until(lambda: bounds(client, "Orders", 1)[0] >= len(BODIES), "the deletion has reached the light queue's message")
+    turn_over(group)
+    assert light_client.read(client, "%LMQ%a") == {0: b"for a device"}
+
+
+def a_broadcasting_namesake_takes_no_other_topic(root):
+    group, _ = leave_orders(Unarchived(root))
+    make_topic(group.client, "Prices", queues=1)
+    group.client.call(HEARTBEAT, body=b'{"clientID":"c","consumerDataSet":[{"groupName":"billing",'
+                      b'"messageModel":"BROADCASTING","subscriptionDataSet":[{"topic":"Prices","subString":"*"}]}]}')
+    turn_over(group)
+    assert read(group.client, "Orders") == ALL
 
 
 def a_topics_own_retention_is_a_hard_limit(root):
@@ -206,7 +231,8 @@ def a_large_backlog_is_carried_in_many_objects(root):
 
 
 TESTS = (every_kind_of_group_gets_its_messages, age_takes_only_what_was_read, what_is_read_or_given_up_leaves_the_disk,
-         a_reset_goes_back_into_carried_messages, a_topics_own_retention_is_a_hard_limit,
+         a_reset_goes_back_into_carried_messages, a_light_queue_is_carried_behind_a_stalled_deletion,
+         a_broadcasting_namesake_takes_no_other_topic, a_topics_own_retention_is_a_hard_limit,
          the_setting_gives_rocketmqs_behaviour, carried_messages_are_backed_up_and_exported, a_damaged_copy_is_repaired,
          a_large_backlog_is_carried_in_many_objects)
 
