@@ -123,23 +123,27 @@ int state_queue_bounds(const struct state *s, struct str topic, uint32_t queue_i
     return 0;
 }
 
+static void add_sizes(const uint8_t *rows, uint32_t row_count, uint64_t *bytes, uint64_t *count)
+{
+    for (uint32_t i = 0; i < row_count; i++) {
+        uint32_t size = block_row(rows, i).size;
+        *bytes += size;
+        *count += size > 0;
+    }
+}
+
+/* A tail alone may be a single message, whose size says nothing of the others. */
 uint64_t state_mean_bytes(const struct state *s, const struct topic *t)
 {
     const struct topic_rec *rec = (const struct topic_rec *)t;
     uint64_t bytes = 0, count = 0;
     for (uint32_t id = 0; id < t->queue_count && count < ROWS_PER_BLOCK; id++) {
         const struct queue *q = &rec->queues[id];
-        uint32_t blocks = directory_count(q->blocks), n = tail_rows(q);
-        const uint8_t *rows = (const uint8_t *)q->tail;
-        if (n == 0 && blocks > 0) {
-            rows = block_cache_get(s->cache, directory_at(q->blocks, blocks - 1)->slot);
-            n = rows ? ROWS_PER_BLOCK : 0;
-        }
-        for (uint32_t i = 0; i < n; i++) {
-            uint32_t size = block_row(rows, i).size;
-            bytes += size;
-            count += size > 0;
-        }
+        uint32_t blocks = directory_count(q->blocks);
+        const uint8_t *block =
+            blocks > 0 ? block_cache_get(s->cache, directory_at(q->blocks, blocks - 1)->slot) : NULL;
+        add_sizes((const uint8_t *)q->tail, tail_rows(q), &bytes, &count);
+        add_sizes(block, block ? ROWS_PER_BLOCK : 0, &bytes, &count);
     }
     return count > 0 ? bytes / count : 0;
 }

@@ -67,6 +67,7 @@ static struct drain *add(struct state *s, const struct drain *from)
 
 static void drop(struct state *s, struct drain *d)
 {
+    s->rewinds++; /* Its group is back at the point of switch. */
     struct key key = key_named(drains_table.letter, str_of(d->target));
     delta_delete(&s->delta, &key);
     traffic_note(s, topics_find_uid(s, d->source->uid), NULL);

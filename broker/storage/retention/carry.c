@@ -217,6 +217,34 @@ static void read_ranges(struct carrier *c, struct dl_range *ranges, uint32_t cou
 
 /* ---- objects that lie in the way ---- */
 
+/* Returns false if it is certain, without a load, that all offsets in the object lie below their queues' minimums. */
+static bool may_be_needed(const struct state *s, const struct archive_object *o)
+{
+    for (uint32_t uid = 1; uid <= state_last_topic_uid(s); uid++) {
+        const struct topic *t = state_topic_by_uid(s, uid);
+        for (uint32_t id = 0; t && state_is_carried(t) && id < t->queue_count; id++)
+            if (state_offset_at(s, t, id, 0).low < state_offset_at(s, t, id, o->to).high)
+                return true;
+    }
+    return false;
+}
+
+/* An input that no replica can repair would hold the log for ever, even after its messages were given up. Returns true
+ * if it has proposed to remove the one at this place. */
+static bool drops_unreadable(struct carrier *c, dl_pos_t serial)
+{
+    const struct archive_object *o = rows_at(&c->inputs, 0);
+    while (o->serial != serial)
+        o++;
+    if (!deletion_order_holds(c->order) || may_be_needed(c->f->state, o))
+        return false;
+    carried_draft_begin(&c->draft, c->order, o->from, o->to);
+    pack_entry(c, NULL, NULL);
+    propose_buf(c->f->proposals, CMD_LOG_CARRY, c->entry, on_proposed, c);
+    c->entry = NULL;
+    return true;
+}
+
 /* On the worker. */
 static void decode_inputs(struct job *job)
 {
@@ -238,7 +266,7 @@ static void decode_inputs(struct job *job)
 static void on_decoded(struct job *job)
 {
     struct carrier *c = (struct carrier *)job;
-    if (ends_after_job(c))
+    if ((c->rc != 0 && drops_unreadable(c, c->damaged)) || ends_after_job(c))
         return;
     carried_draft_select(&c->draft, &c->runs, &c->messages);
     start_job(c, build_object, on_built);
@@ -246,8 +274,10 @@ static void on_decoded(struct job *job)
 
 static void on_inputs_read(void *arg, int err)
 {
-    if (!ends(arg, err))
-        start_job(arg, decode_inputs, on_decoded);
+    struct carrier *c = arg;
+    const struct archive_object *first = rows_at(&c->inputs, 0);
+    if ((err == 0 || !drops_unreadable(c, first->serial)) && !ends(c, err))
+        start_job(c, decode_inputs, on_decoded);
 }
 
 /* Merging the successors keeps a trickle of dead letters in a few objects. */

@@ -19,7 +19,8 @@
 #include "common/runtime/pieces.h"
 
 #define STEPS_PER_PIECE 64u
-#define QUEUE_LOADS_MAX 8u /* A queue needs at most five blocks, unless the cache drops them meanwhile. */
+#define SAMPLE_ROWS     170u /* a block of the index */
+#define QUEUE_LOADS_MAX 8u   /* A queue needs at most five blocks, unless the cache drops them meanwhile. */
 
 enum pass { PASS_READERS, PASS_SUBSCRIPTIONS, PASS_OFFSETS, PASS_LITE, PASS_TOPICS, PASS_DONE };
 
@@ -119,6 +120,22 @@ static bool find_span(struct unread_survey *s, const struct topic *t, uint64_t u
     return true;
 }
 
+/* A backlog's bytes are estimated from the newest rows (state_mean_bytes), which a new leader may not have in memory.
+ * Returns true if they are to be loaded. */
+static bool wants_sample(struct unread_survey *s, const struct topic *t, uint64_t unread)
+{
+    struct state *state = s->f->state;
+    uint32_t queue_id = s->reader.queue_id, count;
+    uint64_t min, end;
+    ENSURE(state_queue_bounds(state, str_of(t->name), queue_id, &min, &end) == 0);
+    if (owed_topic(s->query.owed, t->uid) || end - MIN(MAX(unread, min), end) < SAMPLE_ROWS ||
+        state_is_archived(state, str_of(t->name), queue_id, end - SAMPLE_ROWS))
+        return false;
+    struct index_row row;
+    return state_rows(state, str_of(t->name), queue_id, end - SAMPLE_ROWS, 1, &row, &count) == ERR_AGAIN &&
+           wants_load(s, end - SAMPLE_ROWS);
+}
+
 /* As add_queue. Without the row, more counts as owed. */
 static bool add_owed(struct unread_survey *s, const struct topic *t, uint64_t unread)
 {
@@ -130,6 +147,8 @@ static bool add_owed(struct unread_survey *s, const struct topic *t, uint64_t un
             return false;
         unread = MAX(unread, first.low);
     }
+    if (wants_sample(s, t, unread))
+        return false;
     owed_add_queue(s->query.owed, t, r->queue_id, unread, &r->owed);
     return true;
 }

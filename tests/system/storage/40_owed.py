@@ -3,8 +3,10 @@
 
 import json
 import os
+import re
 import shutil
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -18,7 +20,8 @@ from owing import BODIES, bodies, commit, losses, read, send_all, subscribe
 from recovery import back_up, recover
 from selection import long_case
 
-UPDATE_CONFIG, GROUP_DELETE, RESET, RELEASE_READER, OFFSET_MOVED = 25, 207, 222, 30073, 21
+UPDATE_CONFIG, GROUP_DELETE, RESET, RELEASE_READER, RELAY, OFFSET_MOVED = 25, 207, 222, 30073, 30020, 21
+INDEX_BLOCK_ROWS = 170
 DAY = 24 * 60  # minutes
 EVERY_HOUR = ";".join(map(str, range(24)))
 ALL = dict(enumerate(BODIES))
@@ -131,6 +134,58 @@ def a_broadcasting_namesake_takes_no_other_topic(root):
     assert read(group.client, "Orders") == ALL
 
 
+def a_relay_is_not_cancelled_while_only_its_copies_are_left(root):
+    group, _ = leave_orders(Unarchived(root))
+    client = group.client
+    client.call(RELAY, {"action": "start", "source": "Orders", "target": "Wide", "group": "billing", "queues": 1})
+    until(lambda: bodies(client, "Wide") == BODIES, "all is copied")
+    cancel = {"action": "cancel", "target": "Wide"}
+    client.call(RELAY, cancel | {"dryRun": "true"})
+    group.push_out()
+    assert not read(client, "Orders") and "fold the relay" in refusal(client.call, RELAY, cancel).remark
+    assert bodies(client, "Wide") == BODIES
+    commit(client, "billing", "Wide", len(BODIES))
+    client.call(RELAY, cancel)
+
+
+def one_large_message_does_not_size_a_backlog(root):
+    group = Unarchived(root, logMaxBytes=0)
+    group.start()
+    subscribe(group.client, "billing", "Orders")
+    for _ in range(INDEX_BLOCK_ROWS):
+        group.client.put("Orders", b"small")
+    group.client.put("Orders", FILLER)
+    for _ in "with the index in memory", "after a restart":
+        until(lambda: f"Orders,{INDEX_BLOCK_ROWS + 1}," in group.info()["owedHolders"], "the backlog is measured")
+        size = int(group.info()["owedHolders"].split(",")[-1])
+        assert len(FILLER) < size < 2 * len(FILLER), size
+        group.replicas[0].stop()
+        group.start()
+
+
+def damage_without_a_good_copy_goes_when_it_is_given_up(root):
+    group, _ = leave_orders(Unarchived(root, logCacheBytes="1m"))
+    (broker,) = group.replicas
+    group.push_out()
+    subscribe(group.client, "audit", "Later")
+    group.client.put("Later", b"later")
+
+    def is_stuck():
+        """It damages each new copy too, because the carrier may have had a good one in memory."""
+        for path in Path(broker.dir, "log").glob("*.seg"):
+            with suppress(FileNotFoundError), path.open("r+b") as segment:
+                for found in re.finditer(BODIES[3], segment.read()):
+                    segment.seek(found.start())
+                    segment.write(BODIES[3].upper())
+        group.client.put("filler", FILLER, queues=1)
+        return "cannot be carried" in Path(broker.log).read_text()
+
+    until(is_stuck, "the damaged object holds the log")
+    group.client.call(RESET, {"group": "billing", "topic": "Orders", "timestamp": -1, "isForce": "true"})
+    group.push_out()
+    assert bodies(group.client, "Later") == [b"later"]
+
+
 def a_topics_own_retention_is_a_hard_limit(root):
     group = Unarchived(root).with_settable_clock()
     group.start()
@@ -232,7 +287,9 @@ def a_large_backlog_is_carried_in_many_objects(root):
 
 TESTS = (every_kind_of_group_gets_its_messages, age_takes_only_what_was_read, what_is_read_or_given_up_leaves_the_disk,
          a_reset_goes_back_into_carried_messages, a_light_queue_is_carried_behind_a_stalled_deletion,
-         a_broadcasting_namesake_takes_no_other_topic, a_topics_own_retention_is_a_hard_limit,
+         a_broadcasting_namesake_takes_no_other_topic, a_relay_is_not_cancelled_while_only_its_copies_are_left,
+         one_large_message_does_not_size_a_backlog, damage_without_a_good_copy_goes_when_it_is_given_up,
+         a_topics_own_retention_is_a_hard_limit,
          the_setting_gives_rocketmqs_behaviour, carried_messages_are_backed_up_and_exported, a_damaged_copy_is_repaired,
          a_large_backlog_is_carried_in_many_objects)
 

@@ -86,8 +86,8 @@ def the_topic_that_fills_the_disk_is_refused(root):
         count, remark = fill(client, "Orders")
         assert "group billing on topic Orders" in remark and "mqadmin group reset billing --topic Orders --to end" in remark
         assert count > LAP * 0.6, count
-        info = group.info()
-        assert info["retentionBlocked"] == "unread" and info["owedHolders"].startswith(f"group,billing,Orders,{count},"), info
+        until(lambda: group.info()["owedHolders"].startswith(f"group,billing,Orders,{count},"), "the last send is counted")
+        assert group.info()["retentionBlocked"] == "unread"
 
         pass_through(client, 5)
         until(lambda: refusal(client.put, "Small", b"more").code == 0, "a small holder's topic goes on")

@@ -161,6 +161,24 @@ static int read_change(const struct request *req, struct change *c, struct err *
     return 0;
 }
 
+/* What has been copied is owed in the target only, so retention may have taken the originals. */
+static int check_cancel(const struct state *s, const struct drain *d, struct err *err)
+{
+    struct str source = str_of(d->source->name);
+    for (uint32_t i = 0; d->phase == DRAIN_CANCELLED && d->group[0] && i < drain_queues(d); i++) {
+        uint64_t offset, min, max;
+        ENSURE(state_queue_bounds(s, source, i, &min, &max) == 0);
+        if (state_offset(s, str_of(d->group), source, i, &offset) != 0)
+            offset = 0;
+        if (MAX(offset, d->switched[i]) < MIN(min, d->next[i]) && state_drain_unread(s, d) > 0)
+            return err_set(
+                err, ERR_INVALID,
+                "group %s would miss messages that only topic %s still has: fold the relay instead", d->group,
+                d->target);
+    }
+    return 0;
+}
+
 static void reply_drain(const struct admin_handlers *handlers, const struct request *req,
                         const struct drain *d)
 {
@@ -182,6 +200,7 @@ void handle_drain_change(struct request *req)
         return;
     int rc = read_change(req, &c, &err);
     rc = rc != 0 ? rc : state_drain_plan(handlers->f->state, &c.cmd, &planned, &err);
+    rc = rc != 0 ? rc : check_cancel(handlers->f->state, &planned, &err);
     if (rc != 0)
         reply_code(&req->reply, rc == ERR_NOT_FOUND ? RC_QUERY_NOT_FOUND : RC_INVALID_PARAMETER, "%s",
                    err.text);
