@@ -155,14 +155,15 @@ static bool is_same_folder(const char *a, const char *b)
 
 /* ---- a relative path ---- */
 
-/* Returns false if this broker keeps no note of its folder. Its name and port tell it from others on the machine. */
+/* Returns false if this broker keeps no note of its folder. Its name, id and port tell it from others. */
 static bool find_note(const struct settings *s, char dir[FILES_PATH_MAX], char path[FILES_PATH_MAX])
 {
     const char *home = getenv("HOME");
     if (s->dev || s->store_dir[0] == '/' || !home || home[0] != '/' || strlen(home) > SETTINGS_DIR_MAX)
         return false;
     char name[NAME_MAX + 1];
-    snprintf(name, sizeof name, "store-%.200s-%lld", s->broker_name, (long long)s->listen_port);
+    snprintf(name, sizeof name, "store-%.160s-%.32s-%lld", s->broker_name, s->self_id,
+             (long long)s->listen_port);
     path_join(dir, home, NOTES_DIR);
     path_join(path, dir, name);
     return true;

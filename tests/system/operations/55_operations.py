@@ -73,7 +73,8 @@ class Site:
     def type(self, machine, commands):
         """What they print."""
         env = os.environ | {"PATH": os.path.abspath(os.environ["BIN"]) + ":" + os.environ["PATH"], "no_proxy": "*",
-                            "BASH_ENV": f"{TOP}/tests/system/lib/machine.sh", "ADDRESS": here(machine)}
+                            "BASH_ENV": f"{TOP}/tests/system/lib/machine.sh", "ADDRESS": here(machine),
+                            "HOME": str(self.path(machine))}
         env.setdefault("OLD_MQBROKER", os.path.abspath(PROGRAM) + " -D " + re.search(r"levelMax=\d+", PAGE)[0])
         shell = subprocess.Popen(["bash", "-o", "pipefail", "-euc", self.translate(commands, machine)], cwd=self.path(machine), env=env, text=True,
                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
