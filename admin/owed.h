@@ -1,22 +1,14 @@
 /*
  * owed.h - reads what a leader's runtime information says of owed messages: those that retention keeps because they are
- * unread. The doctor and the console warn by the same rule, and give the same commands. Any thread.
+ * unread. The doctor and the console warn by the same rule. Any thread.
  */
 #ifndef ADMIN_OWED_H
 #define ADMIN_OWED_H
 
 #include "admin/status.h"
+#include "common/protocol/holders.h"
 
-#define OWED_LEVEL        21    /* Below this feature level, retention deletes unread messages. */
-#define OWED_COMMAND_SIZE 1280u /* It fits the longest names of a group and a light queue, with quotes. */
-
-enum holder_kind {
-    HOLDER_GROUP,
-    HOLDER_TRIAL,    /* A trial group: its messages are deleted before sends are refused. */
-    HOLDER_OPERATOR, /* Dead letters, or transactions that were given up. It has no group. */
-    HOLDER_POLICY,   /* The topic's own retention. It has no group. */
-    HOLDER_KINDS,
-};
+#define OWED_LEVEL 21 /* Below this feature level, retention deletes unread messages. */
 
 /* The texts are lent by the runtime information. */
 struct holder {
@@ -28,10 +20,6 @@ struct holder {
 /* Takes the next holder off `list`, which begins as `owed_holders`. The largest comes first. Returns false at the end.
  * It skips rows that are malformed, or of a kind that a later release has added. */
 bool owed_next_holder(struct str *list, struct holder *out);
-/* Returns the word that brokers, metrics and the console's API use. */
-const char *owed_kind_name(enum holder_kind kind);
-/* Writes the mqadmin command that gives the holder's messages up, quoted for a shell. Returns `text`. */
-const char *owed_format_command(const struct holder *holder, char text[OWED_COMMAND_SIZE]);
 
 /* Returns true if owed messages have half of their limit, or will reach it within a week of the wall clock `now_ms`. */
 bool owed_is_near_limit(const struct runtime_info *info, int64_t now_ms);

@@ -34,18 +34,20 @@ static void add_holder(const struct holder *holder, const struct doctor_place *a
                        struct doctor_report *report)
 {
     static const enum doctor_check checks[HOLDER_KINDS] = {[HOLDER_GROUP] = CHECK_HELD_BY_GROUP,
+                                                           [HOLDER_READER] = CHECK_HELD_BY_GROUP,
                                                            [HOLDER_TRIAL] = CHECK_HELD_BY_TRIAL_GROUP,
                                                            [HOLDER_OPERATOR] = CHECK_HELD_FOR_OPERATOR,
                                                            [HOLDER_POLICY] = CHECK_HELD_BY_TOPIC};
     struct doctor_finding *f = doctor_report_add(report, checks[holder->kind], DOCTOR_WARNING, at);
-    if (holder->kind == HOLDER_GROUP || holder->kind == HOLDER_TRIAL)
+    if (holder->group.len > 0)
         doctor_set_text(f, "group", holder->group);
     doctor_set_text(f, "topic", holder->topic);
     doctor_set_number(f, "n", holder->messages);
     set_size(f, "size", holder->bytes);
-    char command[OWED_COMMAND_SIZE];
+    char command[HOLDER_COMMAND_SIZE];
+    holder_format_command(holder->kind, holder->group, holder->topic, command);
     /* A command that is cut short could name another topic. The console shows longer ones. */
-    bool fits = strlen(owed_format_command(holder, command)) < DOCTOR_VALUE_MAX && command[0] != '\0';
+    bool fits = strlen(command) < DOCTOR_VALUE_MAX && command[0] != '\0';
     doctor_set_text(f, "command", fits ? str_of(command) : STR("mqadmin releaseReader"));
 }
 

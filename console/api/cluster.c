@@ -94,9 +94,9 @@ static void put_owed(struct jw *w, const struct runtime_info *info)
     jw_put_array(w, "owedHolders");
     struct holder holder;
     for (struct str list = info->owed_holders; owed_next_holder(&list, &holder);) {
-        char command[OWED_COMMAND_SIZE];
+        char command[HOLDER_COMMAND_SIZE];
         jw_object(w);
-        jw_put_cstr(w, "kind", owed_kind_name(holder.kind));
+        jw_put_cstr(w, "kind", holder_kind_name(holder.kind));
         if (holder.group.len > 0)
             jw_put_str(w, "group", holder.group);
         else
@@ -104,7 +104,7 @@ static void put_owed(struct jw *w, const struct runtime_info *info)
         jw_put_str(w, "topic", holder.topic);
         jw_put_i64(w, "messages", holder.messages);
         jw_put_i64(w, "bytes", holder.bytes);
-        jw_put_cstr(w, "command", owed_format_command(&holder, command));
+        jw_put_cstr(w, "command", holder_format_command(holder.kind, holder.group, holder.topic, command));
         jw_end_object(w);
     }
     jw_end_array(w);

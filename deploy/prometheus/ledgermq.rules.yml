@@ -305,9 +305,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.broker }} has deleted unread messages of {{ $labels.topic }}, group {{ or $labels.group "-" }}'
-          description: 'The leader''s log says how many and why. Speed the group up, or remove the cause: the topic''s own retention, retainUnreadMessages=false, a feature level below 21, or a full disk under a trial group.'
+          description: 'The leader''s log says how many and why. Speed the group up, or remove the cause: the topic''s own retention, retainUnreadMessages=false, a feature level below 21, or a full disk under a trial group. After releaseReader it is expected.'
           summary_zh: '{{ $labels.broker }} 删除了 {{ $labels.topic }} 中未消费的消息，消费组 {{ or $labels.group "-" }}'
-          description_zh: '主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组。'
+          description_zh: '主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组。执行 releaseReader 之后出现属于正常情况。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: ForcedDeletion
@@ -327,9 +327,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Unread messages fill the disk of {{ $labels.broker }}: {{ if $labels.group }}{{ $labels.group }} / {{ end }}{{ $labels.topic }} holds {{ $value | humanize1024 }}B'
-          description: 'Sends to their topics stop at this time, if they grow: {{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}. Let them be consumed, enlarge the disk, or give them up: {{ if eq $labels.kind "policy" }}mqadmin topic alter ''{{ $labels.topic }}'' --retention TIME --discard{{ else if eq $labels.kind "operator" }}mqadmin releaseReader -t ''{{ $labels.topic }}''{{ else if match "^%LMQ%" $labels.topic }}mqadmin releaseReader{{ else }}mqadmin group reset ''{{ $labels.group }}'' --topic ''{{ $labels.topic }}'' --to end{{ end }}'
+          description: 'Sends to their topics stop at this time, if they grow: {{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}. Let them be consumed, enlarge the disk, or give them up: {{ if eq $labels.kind "policy" }}mqadmin topic alter ''{{ $labels.topic }}'' --retention TIME --discard{{ else if eq $labels.kind "operator" }}mqadmin releaseReader -t ''{{ $labels.topic }}''{{ else if ne $labels.kind "group" }}mqadmin releaseReader -g ''{{ $labels.group }}'' -t ''{{ $labels.topic }}''{{ else }}mqadmin group reset ''{{ $labels.group }}'' --topic ''{{ $labels.topic }}'' --to end{{ end }}'
           summary_zh: '未消费的消息即将占满 {{ $labels.broker }} 的磁盘：{{ if $labels.group }}{{ $labels.group }} / {{ end }}{{ $labels.topic }} 占用 {{ $value | humanize1024 }}B'
-          description_zh: '如果继续增长，发往其主题的消息将从此时起被拒绝：{{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}。请消费这些消息、扩容磁盘，或放弃它们：{{ if eq $labels.kind "policy" }}mqadmin topic alter ''{{ $labels.topic }}'' --retention TIME --discard{{ else if eq $labels.kind "operator" }}mqadmin releaseReader -t ''{{ $labels.topic }}''{{ else if match "^%LMQ%" $labels.topic }}mqadmin releaseReader{{ else }}mqadmin group reset ''{{ $labels.group }}'' --topic ''{{ $labels.topic }}'' --to end{{ end }}'
+          description_zh: '如果继续增长，发往其主题的消息将从此时起被拒绝：{{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%q,broker=%q}) > 0" $labels.cluster $labels.broker | query }}{{ . | first | value | humanizeTimestamp }}{{ else }}-{{ end }}。请消费这些消息、扩容磁盘，或放弃它们：{{ if eq $labels.kind "policy" }}mqadmin topic alter ''{{ $labels.topic }}'' --retention TIME --discard{{ else if eq $labels.kind "operator" }}mqadmin releaseReader -t ''{{ $labels.topic }}''{{ else if ne $labels.kind "group" }}mqadmin releaseReader -g ''{{ $labels.group }}'' -t ''{{ $labels.topic }}''{{ else }}mqadmin group reset ''{{ $labels.group }}'' --topic ''{{ $labels.topic }}'' --to end{{ end }}'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: UnreadHoldsLog

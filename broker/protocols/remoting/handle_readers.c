@@ -1,6 +1,7 @@
 /* handle_readers.c - an operator lists the readers that retention knows (GET_READERS), or releases one. */
 #include <sys/param.h>
 
+#include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/replica/level.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/responses/answer.h"
@@ -10,6 +11,7 @@
 #include "broker/state/readers/claim_marks.h"
 #include "broker/storage/retention/claims.h"
 #include "broker/storage/retention/reader_tracker.h"
+#include "broker/storage/retention/retention.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 
@@ -19,7 +21,8 @@
 struct reader_list {
     struct answer answer;
     char topic[TOPIC_NAME_MAX + 1], group[GROUP_NAME_MAX + 1]; /* Empty matches all. */
-    bool only_unread, with_offsets;
+    bool only_unread, with_offsets, with_topics;
+    uint32_t next_uid;
     uint64_t count;
 };
 
@@ -68,13 +71,35 @@ static bool is_selected(const struct reader_list *l, const struct reader_id *id,
            (!l->group[0] || str_is(id->group, l->group));
 }
 
+struct listed_claim {
+    enum claim claim;
+    const char *reason, *text;
+};
+
+/* The settings of the topic and of the broker come before what claims.h says of the group. */
+static struct listed_claim list_claim(const struct reader_list *l, struct str group, const struct topic *t)
+{
+    const struct front *f = l->answer.f;
+    const struct admin_handlers *handlers = l->answer.user;
+    bool has_claims = state_level(f->state) >= LEVEL_OWED;
+    if (has_claims && t && expiry_has_own_time(t))
+        return (struct listed_claim){group.len > 0 ? CLAIM_NONE : CLAIM_OWED, "topicRetention",
+                                     "the topic's own retention keeps and deletes its messages"};
+    if (has_claims && !retention_keeps_owed(handlers->retention))
+        return (struct listed_claim){CLAIM_NONE, "setting", "retainUnreadMessages is false"};
+    if (group.len == 0)
+        return (struct listed_claim){CLAIM_OWED, "unhandled", "they wait for an operator"};
+    enum claim_reason reason = claim_reason_of(f, group, t);
+    return (struct listed_claim){claim_of(f, group, t), claim_reason_name(reason), claim_reason_text(reason)};
+}
+
 static void write_row(struct reader_list *l, const struct reader_id *id, const struct topic *t,
                       const char *kind, uint64_t unread, uint64_t expiry_ms)
 {
     const struct front *f = l->answer.f;
     if ((l->only_unread && unread == 0) || l->count++ >= LISTED_MAX)
         return;
-    enum claim_reason reason = claim_reason_of(f, id->group, t);
+    struct listed_claim claim = list_claim(l, id->group, t);
     struct jw *w = &l->answer.w;
     jw_object(w);
     jw_put_cstr(w, "broker", f->settings->broker_name);
@@ -85,9 +110,9 @@ static void write_row(struct reader_list *l, const struct reader_id *id, const s
     jw_put_str(w, "clientId", id->client);
     jw_put_u64(w, "unread", unread);
     jw_put_u64(w, "expiryTime", expiry_ms);
-    jw_put_cstr(w, "claim", claim_name(claim_of(f, id->group, t)));
-    jw_put_cstr(w, "reason", claim_reason_name(reason));
-    jw_put_cstr(w, "reasonText", claim_reason_text(reason));
+    jw_put_cstr(w, "claim", claim_name(claim.claim));
+    jw_put_cstr(w, "reason", claim.reason);
+    jw_put_cstr(w, "reasonText", claim.text);
     jw_end_object(w);
 }
 
@@ -110,13 +135,58 @@ static bool end_list(struct reader_list *l)
     return false;
 }
 
+/* Counts the messages from a position on. Where the index is not in memory, it may count some earlier ones too. */
+static uint64_t count_from(const struct state *s, const struct topic *t, dl_pos_t position)
+{
+    uint64_t count = 0, min, max;
+    for (uint32_t i = 0; state_queue_bounds(s, str_of(t->name), i, &min, &max) == 0; i++)
+        count += max - MIN(MAX(state_offset_at(s, t, i, position).low, min), max);
+    return count;
+}
+
+/* Writes the holder that has neither a row nor offsets, if the topic has one. */
+static void write_topic(struct reader_list *l, const struct topic *t)
+{
+    const struct state *s = l->answer.f->state;
+    struct reader_id id = {t->uid, STR(""), STR(""), STR("")};
+    const char *kind = NULL;
+    dl_pos_t from = 0;
+    if (expiry_has_own_time(t)) {
+        kind = "retention";
+    } else if (topic_is_kept_for_operator(t)) {
+        kind = str_starts(str_of(t->name), DLQ_PREFIX) ? "deadLetters" : "transactions";
+        from = state_released_before(s, t->uid, STR(""));
+    } else if (str_starts(str_of(t->name), RETRY_PREFIX)) {
+        id.group = str_of(t->name + strlen(RETRY_PREFIX));
+        if (state_group(s, id.group) && !state_has_offsets(s, id.group, t) && !state_reader(s, &id))
+            kind = "uncommitted";
+    }
+    if (kind && is_selected(l, &id, t))
+        write_row(l, &id, t, kind, count_from(s, t, from), 0);
+}
+
+static bool write_next_topic(struct answer *a)
+{
+    struct reader_list *l = (struct reader_list *)a;
+    for (uint32_t i = 0; i < ROWS_PER_PIECE; i++) {
+        if (!l->with_topics || l->next_uid >= state_last_topic_uid(a->f->state))
+            return end_list(l);
+        const struct topic *t = state_topic_by_uid(a->f->state, ++l->next_uid);
+        if (t)
+            write_topic(l, t);
+    }
+    return true;
+}
+
 static bool write_next_with_offsets(struct answer *a)
 {
     struct reader_list *l = (struct reader_list *)a;
     for (uint32_t i = 0; i < ROWS_PER_PIECE; i++) {
         const struct progress *p = walk_next(&a->walk);
-        if (!p)
-            return end_list(l);
+        if (!p) {
+            a->next = write_next_topic;
+            break;
+        }
         struct reader_id id = {p->topic->uid, STR(""), p->group, STR("")};
         if (is_selected(l, &id, p->topic))
             write_row(l, &id, p->topic, "committed", count_uncommitted(a->f->state, p), 0);
@@ -151,7 +221,11 @@ void handle_reader_list(struct request *req)
     }
     l->only_unread = remoting_bool_or(req->cmd, "onlyUnread", false);
     l->with_offsets = remoting_bool_or(req->cmd, "withOffsets", false);
+    l->with_topics =
+        remoting_bool_or(req->cmd, "withTopics", false) && state_level(l->answer.f->state) >= LEVEL_OWED;
     jw_object(&l->answer.w);
+    if (l->with_topics)
+        jw_put_bool(&l->answer.w, "withTopics", true);
     jw_put_array(&l->answer.w, "readers");
     state_walk_readers(l->answer.f->state, answer_new_walk(&l->answer));
     answer_start(&l->answer);
@@ -188,6 +262,13 @@ static bool has_unread_behind_cursor(const struct front *f, const struct reader_
     return progress.is_stored && progress.offset < light_end(q) && claim_of(f, id->group, t) != CLAIM_NONE;
 }
 
+/* A running member would be owed the topic again at once. */
+static bool is_subscribed(const struct front *f, struct str group, struct str topic)
+{
+    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
+    return state_level(f->state) >= LEVEL_OWED && g && clients_subscription(g, topic);
+}
+
 void handle_reader_release(struct request *req)
 {
     const struct front *f = req->context;
@@ -206,6 +287,11 @@ void handle_reader_release(struct request *req)
         reply_code(&req->reply, RC_ILLEGAL_OPERATION,
                    "the group has an offset on this lite topic: move it with resetLiteOffset, or release the "
                    "group from the whole topic");
+        return;
+    }
+    if (is_reader && is_whole_topic && !releases_kept && is_subscribed(f, id.group, topic)) {
+        reply_code(&req->reply, RC_ILLEGAL_OPERATION,
+                   "the group has running consumers of this topic: stop them first, or reset it to the end");
         return;
     }
     if (!is_reader && !releases_kept) {

@@ -145,7 +145,7 @@ static void on_carried(void *arg, int rc)
         report_count_losses(d->parts.report, &d->unread, clock_wall_ms());
         d->led.reported_to = MAX(d->led.reported_to, d->order.before);
     }
-    if (is_forced(d, reached))
+    if (is_forced(d, reached) && !d->led.pressure.is_full) /* A full disk has an alert of its own. */
         note_forced(d, reached);
     if (rc == 0 && written > 0)
         timer_start(&d->plan_timer, 0);
@@ -305,7 +305,7 @@ static void note_full(struct deleter *d)
         if (clients_group(d->f->clients, CLIENT_CONSUMER, str_of(owed->holders[i].reader.group)))
             running = &owed->holders[i];
     char holders[REPORT_TEXT_MAX];
-    report_name_largest(d->f->state, &owed->holders[0], owed->holder_count - 1, holders);
+    report_name_largest(&owed->holders[0], owed->holder_count - 1, holders);
     report_block(d->parts.report, BLOCK_UNREAD, holders);
     reserve_open(&d->reserve, d->f, d->parts.disk_space, running->reader.group, running->sum.progress);
 }
@@ -419,7 +419,7 @@ const char *deleter_refusal(struct deleter *d, struct str topic, const union add
     if (!is_held || reserve_admits(&d->reserve, d->f, sender, bytes))
         return NULL;
     if (p->is_full)
-        report_name_largest(d->f->state, &largest, 0, d->refusal);
+        report_name_largest(&largest, 0, d->refusal);
     return p->is_full ? d->refusal : d->parts.report->blocked_by;
 }
 

@@ -9,17 +9,11 @@
 #include "broker/state/light/light.h"
 #include "broker/storage/retention/expiry.h"
 #include "broker/storage/retention/unread_result.h"
+#include "common/protocol/holders.h"
 #include "dledger/archive/rows.h"
 
 #define OWED_HOLDERS_MAX 10u
 #define OWED_NONE        UINT64_MAX /* in the place of an offset or a position */
-
-enum holder_kind {
-    HOLDER_GROUP,
-    HOLDER_TRIAL,
-    HOLDER_OPERATOR, /* of dead letters and of transactions that were given up */
-    HOLDER_POLICY,   /* a topic's own retention */
-};
 
 struct owed_sum {
     uint64_t messages, bytes;

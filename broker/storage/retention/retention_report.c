@@ -34,11 +34,6 @@ static const struct {
     [BLOCK_ARCHIVE] = {"archive", "retention waits until the archive has the oldest messages"},
 };
 
-static const char *const holder_kinds[] = {[HOLDER_GROUP] = "group",
-                                           [HOLDER_TRIAL] = "trial",
-                                           [HOLDER_OPERATOR] = "operator",
-                                           [HOLDER_POLICY] = "policy"};
-
 /* ---- losses ---- */
 
 static void log_loss(const struct reader_name *reader, uint64_t messages, const char *cause)
@@ -129,33 +124,22 @@ void report_name_holders(const struct unread_result *found, char text[REPORT_TEX
         snprintf(text + len, REPORT_TEXT_MAX - len, ", and %u more", found->holder_count - listed);
 }
 
-void report_name_largest(const struct state *s, const struct holder *holder, uint32_t more,
-                         char text[REPORT_TEXT_MAX])
+void report_name_largest(const struct holder *holder, uint32_t more, char text[REPORT_TEXT_MAX])
 {
     const char *group = holder->reader.group, *topic = holder->reader.topic;
-    const struct topic *t = state_topic(s, str_of(topic));
-    char others[32] = "";
+    char others[32] = "", command[HOLDER_COMMAND_SIZE];
     if (more > 0)
         snprintf(others, sizeof others, ", and %u more", more);
+    holder_format_command(holder->kind, str_of(group), str_of(topic), command);
     if (holder->kind == HOLDER_POLICY)
-        snprintf(text, REPORT_TEXT_MAX,
-                 "the retention of topic %s%s. Shorten it with: mqadmin topic alter %s --retention TIME",
-                 topic, others, topic);
+        snprintf(text, REPORT_TEXT_MAX, "the retention of topic %s%s. Shorten it with: %s", topic, others,
+                 command);
     else if (holder->kind == HOLDER_OPERATOR)
-        snprintf(text, REPORT_TEXT_MAX,
-                 "topic %s%s. Handle them, or give them up with: mqadmin releaseReader -t %s", topic, others,
-                 topic);
-    else if (t && state_has_offsets(s, str_of(group), t))
-        snprintf(
-            text, REPORT_TEXT_MAX,
-            "group %s on topic %s%s. Consume them, or give them up with: mqadmin group reset %s --topic %s "
-            "--to end",
-            group, topic, others, group, topic);
+        snprintf(text, REPORT_TEXT_MAX, "topic %s%s. Handle them, or give them up with: %s", topic, others,
+                 command);
     else
-        snprintf(
-            text, REPORT_TEXT_MAX,
-            "group %s on topic %s%s. Consume them, or give them up with: mqadmin releaseReader -g %s -t %s",
-            group, topic, others, group, topic);
+        snprintf(text, REPORT_TEXT_MAX, "group %s on topic %s%s. Consume them, or give them up with: %s",
+                 group, topic, others, command);
 }
 
 void report_block(struct retention_report *r, enum retention_block block, const char *by)
@@ -247,11 +231,11 @@ void report_print_owed(struct owed_report r, const char *labels, struct bld *out
                    "estimated size of what the ten largest holders are owed, by `topic`, `group` and `kind`",
                    METRIC_GAUGE);
     for (const struct holder *h = first; h < end; h++)
-        print_reader(out, bytes, labels, &h->reader, holder_kinds[h->kind], h->sum.bytes);
+        print_reader(out, bytes, labels, &h->reader, holder_kind_name(h->kind), h->sum.bytes);
     metrics_family(out, messages, "messages that those holders are owed, by `topic`, `group` and `kind`",
                    METRIC_GAUGE);
     for (const struct holder *h = first; h < end; h++)
-        print_reader(out, messages, labels, &h->reader, holder_kinds[h->kind], h->sum.messages);
+        print_reader(out, messages, labels, &h->reader, holder_kind_name(h->kind), h->sum.messages);
 }
 
 /* ---- request 28 ---- */
@@ -265,7 +249,7 @@ static void put_holders(const struct owed *owed, struct jw *w)
          h < owed->holders + MIN(owed->holder_count, OWED_HOLDERS_MAX); h++)
         len += (size_t)snprintf(
             text + len, sizeof text - len, "%s%s,%s,%s,%" PRIu64 ",%" PRIu64, len > 0 ? ";" : "",
-            holder_kinds[h->kind], light_name_as_field(str_of(h->reader.group)).text,
+            holder_kind_name(h->kind), light_name_as_field(str_of(h->reader.group)).text,
             light_name_as_field(str_of(h->reader.topic)).text, h->sum.messages, h->sum.bytes);
     jw_put_cstr(w, "owedHolders", text);
 }

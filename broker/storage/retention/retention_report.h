@@ -12,7 +12,7 @@
 #include "common/json/json.h"
 
 #define REPORT_READERS_MAX 256u /* Readers with series of their own. The rest share one, named "*". */
-#define REPORT_TEXT_MAX    1536u
+#define REPORT_TEXT_MAX    2048u
 
 enum retention_block {
     BLOCK_NONE,
@@ -52,8 +52,7 @@ void report_count_losses(struct retention_report *r, const struct unread_result 
 /* Writes "group g on topic T, topic U (no group), and 3 more". */
 void report_name_holders(const struct unread_result *found, char text[REPORT_TEXT_MAX]);
 /* Writes "group g on topic T, and 3 more", and then what an operator can do about that holder. */
-void report_name_largest(const struct state *s, const struct holder *holder, uint32_t more,
-                         char text[REPORT_TEXT_MAX]);
+void report_name_largest(const struct holder *holder, uint32_t more, char text[REPORT_TEXT_MAX]);
 /* Notes what blocks retention now, and logs it. `by` names the readers or the replica, or is empty. */
 void report_block(struct retention_report *r, enum retention_block block, const char *by);
 

@@ -246,6 +246,19 @@ static bool concerns(const struct unread_survey *s, const struct topic *t)
     return s->reader.cut || ((!q->cuts || q->covers_log) && !is_archived(s, t));
 }
 
+static enum holder_kind kind_of(const struct unread_survey *s, const struct topic *t, struct str group,
+                                int claim)
+{
+    if (group.len == 0)
+        return HOLDER_OPERATOR;
+    if (claim == CLAIM_TRIAL)
+        return HOLDER_TRIAL;
+    bool can_be_reset = state_has_offsets(s->f->state, group, t) ||
+                        str_starts(str_of(t->name), RETRY_PREFIX) ||
+                        clients_group(s->f->clients, CLIENT_CONSUMER, group);
+    return can_be_reset ? HOLDER_GROUP : HOLDER_READER;
+}
+
 static void begin_reader(struct unread_survey *s, const struct topic *t, struct str group, dl_pos_t lost_from)
 {
     struct reader *r = &s->reader;
@@ -257,9 +270,7 @@ static void begin_reader(struct unread_survey *s, const struct topic *t, struct 
                          .hold_from = MAX(released, s->query.expired),
                          .cut = cuts_find(s->query.cuts, t->uid),
                          .sum.hold = UNREAD_NOWHERE,
-                         .kind = group.len == 0         ? HOLDER_OPERATOR
-                                 : claim == CLAIM_TRIAL ? HOLDER_TRIAL
-                                                        : HOLDER_GROUP};
+                         .kind = s->query.owed ? kind_of(s, t, group, claim) : HOLDER_GROUP};
     memcpy(r->name.topic, t->name, t->name_len);
     ENSURE(str_copy(group, r->name.group, sizeof r->name.group));
     claim_topic(s, t->uid);

@@ -72,7 +72,7 @@ static bool is_spared(const struct light_survey *s, enum claim claim)
 static void report_holder(const struct light_survey *s, const struct topic *parent, struct str topic,
                           struct str group, enum claim claim, struct owed_sum sum)
 {
-    struct holder holder = {.kind = claim == CLAIM_TRIAL ? HOLDER_TRIAL : HOLDER_GROUP, .sum = sum};
+    struct holder holder = {.kind = claim == CLAIM_TRIAL ? HOLDER_TRIAL : HOLDER_READER, .sum = sum};
     ENSURE(str_copy(topic, holder.reader.topic, sizeof holder.reader.topic));
     ENSURE(str_copy(group, holder.reader.group, sizeof holder.reader.group));
     owed_add_holder(s->query->owed, parent, &holder);

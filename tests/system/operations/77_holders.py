@@ -10,7 +10,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import console
 import mqadmin
-from brokers import HEARTBEAT, OFFSET_PUT, WAIT_S, Replica, end_processes, run, until
+from brokers import HEARTBEAT, OFFSET_PUT, WAIT_S, Client, Replica, end_processes, run, until
 from closed import Closed
 from disks import Disk, may_mount
 
@@ -83,6 +83,34 @@ def shows_a_released_group(root):
     assert mqadmin.value("listReaders")["readers"] == []
 
 
+def lists_what_settings_and_releases_leave(root):
+    client = start_broker(root, root)
+    mqadmin.admin("group", "create", "billing")
+    for topic in "Audit", "%DLQ%billing", "%RETRY%billing":
+        make_topic(client, topic)
+        client.put(topic, b"x")
+    commit(client, "billing", "Audit", 0)
+    mqadmin.admin("topic", "alter", "Audit", "--retention", "90d", "--discard")
+    mqadmin.admin("releaseReader", "-t", "%DLQ%billing")
+
+    def claims():
+        return {(row["group"], row["topic"]): (row["claim"], row["reason"]) for row in mqadmin.value("listHolders")}
+
+    assert claims() == {(None, "Audit"): ("owed", "topicRetention"), ("billing", "Audit"): ("not owed", "topicRetention"),
+                        ("billing", "%RETRY%billing"): ("owed", "subscribed")}
+    mqadmin.admin("updateBrokerConfig", "-b", "127.0.0.1:19300", "-k", "retainUnreadMessages", "-v", "false")
+    assert claims()["billing", "%RETRY%billing"] == ("not owed", "setting")
+
+
+def a_running_group_is_not_released(root):
+    client = start_broker(root, root)
+    client.put("Orders", b"x")
+    subscribe(client, "screens", "Orders", "BROADCASTING")
+    until(holders, "it is listed")
+    assert "stop them first" in mqadmin.admin("releaseReader", "-g", "screens", "-t", "Orders", want=1)
+    assert len(holders()) == 1
+
+
 def lists_holders_before_an_upgrade(root):
     lists_holders(root, levelMax=20)
 
@@ -104,6 +132,11 @@ def warns_and_gives_up(root, topic, kind, check):
     make_topic(client, topic)
     if kind == "group":
         commit(client, "billing", topic, 0)
+    if kind == "reader":
+        member = Client(19300)
+        subscribe(member, "screens", topic, "BROADCASTING")
+        until(lambda: mqadmin.value("listReaders")["readers"], "it is recorded")
+        member.close()
     if kind == "policy":
         mqadmin.admin("topic", "alter", topic, "--retention", "90d")
     assert check not in findings()
@@ -127,14 +160,19 @@ def a_group_fills_the_disk(root):
     warns_and_gives_up(root, "Orders|eu", "group", "heldByGroup")
 
 
+def a_stopped_broadcaster_fills_the_disk(root):
+    warns_and_gives_up(root, "Prices", "reader", "heldByGroup")
+
+
 def dead_letters_fill_the_disk(root):
     warns_and_gives_up(root, "%DLQ%billing", "operator", "heldForOperator")
 
 
 if __name__ == "__main__":
-    tests = [lists_holders, lists_holders_before_an_upgrade, shows_a_released_group, releases_dead_letters_under_access_control]
+    tests = [lists_holders, lists_holders_before_an_upgrade, shows_a_released_group, lists_what_settings_and_releases_leave,
+             a_running_group_is_not_released, releases_dead_letters_under_access_control]
     if may_mount():
-        tests += [a_group_fills_the_disk, dead_letters_fill_the_disk]
+        tests += [a_group_fills_the_disk, a_stopped_broadcaster_fills_the_disk, dead_letters_fill_the_disk]
     else:
         print("SKIP owed messages fill the disk: this user may mount no small disk here")
     sys.exit(run([(test.__name__, test) for test in tests]))

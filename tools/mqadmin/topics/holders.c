@@ -1,6 +1,6 @@
 /*
  * holders.c - listHolders: the consumer groups, dead letters and given-up transactions for which retention keeps
- * messages. It uses only requests that 0.8.0 has too, so that it can tell before an upgrade who will hold messages.
+ * messages. It also works below feature level 21, so that it can tell before an upgrade who will hold messages.
  */
 #include "tools/mqadmin/topics/holders.h"
 
@@ -27,6 +27,8 @@ struct holder_row {
 };
 
 struct holder_list {
+    const struct census *census;
+    bool has_topics; /* A broker has listed what is kept for no group. */
     struct holder_row *rows;
     uint32_t count, cap;
     struct json_doc **answers; /* one for each broker group */
@@ -62,7 +64,14 @@ static bool has_reader(const struct census_topic *t)
     return false;
 }
 
-/* Where a group reads such a topic, its own row counts. */
+/* Where a group reads dead letters or given-up transactions, its own row counts. */
+static bool is_read_by_group(const struct census *census, struct str topic)
+{
+    const struct census_topic *t = census_topic(census, topic);
+    return t && has_reader(t);
+}
+
+/* Below feature level 21, none of them can have been released. */
 static void add_dead_letters(struct holder_list *list, const struct census *census)
 {
     for (const struct census_topic *t = census->topics; t; t = t->hh.next) {
@@ -76,21 +85,26 @@ static void add_dead_letters(struct holder_list *list, const struct census *cens
     }
 }
 
-/* The census counts for groups with offsets, because 0.8.0 does not list them here. They come last. */
+/* The census counts for groups with offsets, because 0.8.0 does not list them here. They come after the readers. */
 static int add_readers(struct admin *a, const struct route_broker *broker, void *arg, struct err *err)
 {
     struct holder_list *list = arg;
     struct remoting_out request = request_of(GET_READERS);
     remoting_put_bool(&request, "withOffsets", true);
+    remoting_put_bool(&request, "withTopics", true);
     struct json_doc *doc;
     int rc = site_group_json(a->site, broker, &request, &doc, err);
     if (rc != 0)
         return rc;
     list->answers[list->answer_count++] = doc;
+    list->has_topics |= json_get(json_root(doc), "withTopics") != NULL;
     bool is_committed = false;
     for (const struct json *row = site_first(doc, "readers"); row; row = row->next) {
         struct str kind = json_get_str(row, "kind");
         is_committed = str_is(kind, KIND_COMMITTED);
+        if (json_get_str(row, "group").len == 0 && !str_is(kind, "retention") &&
+            is_read_by_group(list->census, json_get_str(row, "topic")))
+            continue;
         double unread = is_committed ? UNKNOWN : figure_in(row, "unread");
         add_row(list, (struct holder_row){json_get_str(row, "group"), json_get_str(row, "topic"), kind,
                                           unread, UNKNOWN, json_get_str(row, "claim"),
@@ -203,8 +217,10 @@ static int list_holders(struct admin *a, struct err *err)
     struct survey survey;
     rc = survey_census(a, cluster, &survey, err);
     add_groups(&list, &survey.census);
-    add_dead_letters(&list, &survey.census);
+    list.census = &survey.census;
     rc = rc != 0 ? rc : each_group(a, cluster, add_readers, &list, err);
+    if (!list.has_topics)
+        add_dead_letters(&list, &survey.census);
     merge_rows(&list);
     report_rows(a, &list);
     for (uint32_t i = 0; i < list.answer_count; i++)

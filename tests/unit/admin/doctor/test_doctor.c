@@ -172,10 +172,10 @@ static const struct {
     {OWED(9, 9, 0) HOLDER(
          "trial,a|b,T,1,4;later,,T,1,1;group,g,T,x,1;operator,,%DLQ%g,2,3;policy,,U,3,2;group,g,V,1,1"),
      "warning owedHigh n2 9 bytes 9 bytes;"
-     "warning heldByTrialGroup n2 a|b T 1 4 bytes mqadmin group reset 'a|b' --topic T --to end;"
+     "warning heldByTrialGroup n2 a|b T 1 4 bytes mqadmin releaseReader -g 'a|b' -t T;"
      "warning heldForOperator n2 %DLQ%g 2 3 bytes mqadmin releaseReader -t %DLQ%g;"
      "warning heldByTopic n2 U 3 2 bytes mqadmin topic alter U --retention TIME --discard;"},
-    {",'retentionBlocked':'unread','retentionBlockedBy':'g'" OWED(9, 9, 1) HOLDER("group,g,%LMQ%$x,1,9"),
+    {",'retentionBlocked':'unread','retentionBlockedBy':'g'" OWED(9, 9, 1) HOLDER("reader,g,%LMQ%$x,1,9"),
      "critical unreadHoldsLog n2 g;"
      "warning heldByGroup n2 g %LMQ%$x 1 9 bytes mqadmin releaseReader -g g -t '%LMQ%$x';"},
     {",'retentionBlocked':'replica','retentionBlockedBy':'n1'", "warning replicaHoldsLog n2 n1;"},
