@@ -43,7 +43,7 @@ $(foreach r,$(ROOMS),$(eval $(call unit_tests,$r)))
 $(B)/tests/unit/client/consumer/test_once_table: private ALL_LDFLAGS += -Wl,--wrap=mdb_dbi_open,--wrap=mdb_txn_commit
 # $(call wraps,sources): the linker's flags for their stand-ins; see tests/sim/world/stand_in.h.
 wraps = $(shell sed -n 's/^STAND_IN(\(.*\));/-Wl,--wrap=\1/p' $1)
-$(addprefix $(B)/tests/unit/broker/storage/,archive/test_shipping archive/test_origin_keeper retention/test_carry): \
+$(addprefix $(B)/tests/unit/broker/storage/,archive/test_shipping archive/test_origin_keeper retention/test_carry snapshot/test_catch_up): \
   private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))
 $(addprefix $(B)/tests/unit/,admin/test_retention admin/plans/test_runner common/tls/test_tls_authorities): \
   private ALL_LDFLAGS += $(call wraps,$(@:$(B)/%=%.c))

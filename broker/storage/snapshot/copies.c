@@ -8,6 +8,7 @@ static void open_for_replicas(struct copies *c, const struct copies_parts *p)
 {
     struct sender_opts sender = {.loop = p->loop,
                                  .store_dir = p->settings->store_dir,
+                                 .store = p->store,
                                  .maker = c->maker,
                                  .worker = c->worker,
                                  .transport = p->transport,

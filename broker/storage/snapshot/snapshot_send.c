@@ -154,10 +154,19 @@ static void remove_it(struct sender *s)
     ENSURE(rc == 0);
 }
 
+/* Its links keep deleted segments on the disk. A log that carries owed messages soon has those a second time. */
+static bool is_in_the_way(const struct sender *s)
+{
+    struct dl_space space;
+    dl_store_space(s->opts.store, &space);
+    return space.available < snapshot_bytes(&s->snapshot);
+}
+
 static void on_look(void *arg)
 {
     struct sender *s = arg;
-    if (s->snapshot.id != 0 && loop_now_ms(s->opts.loop) > s->used_ms + UNUSED_MS)
+    uint64_t unused_ms = loop_now_ms(s->opts.loop) - s->used_ms;
+    if (s->snapshot.id != 0 && unused_ms >= LOOK_MS && (unused_ms > UNUSED_MS || is_in_the_way(s)))
         remove_it(s);
     timer_start(&s->look, LOOK_MS);
 }

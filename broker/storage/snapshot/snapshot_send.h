@@ -15,6 +15,7 @@ struct sender;
 struct sender_opts {
     struct loop *loop;
     const char *store_dir;
+    struct dl_store *store;
     struct maker *maker;
     struct worker *worker;
     const struct dl_transport *transport;

@@ -16,7 +16,9 @@
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "tests/lib/long_cases.h"
+#include "tests/lib/paused_clock.h"
 #include "tests/lib/scratch.h"
+#include "tests/sim/world/stand_in.h"
 
 #define FORGOTTEN 7u /* the last entry that the leader cannot send any more */
 #define SOURCE    2u
@@ -26,6 +28,14 @@
 
 static char root[64], incoming[96], fetched[128], install[96], kept[96], source_store[96], source[112];
 static struct loop *loop;
+static uint64_t available_bytes = UINT64_MAX; /* on the source's disk */
+
+STAND_IN(dl_store_space);
+void __wrap_dl_store_space(struct dl_store *s, struct dl_space *space)
+{
+    (void)s;
+    *space = (struct dl_space){.available = available_bytes};
+}
 static struct worker *worker;
 static struct sender *sender;
 static struct catch_up *receiver;
@@ -312,6 +322,29 @@ START_TEST(half_a_snapshot_is_given_up)
 }
 END_TEST
 
+static bool is_kept_after(unsigned ms)
+{
+    add_milliseconds(&paused_clock.monotonic, ms);
+    for (int i = 0; i < 3; i++) {
+        loop_turn(loop, 0);
+        while (worker_run_one(worker))
+            continue;
+    }
+    return file_exists(source);
+}
+
+/* With _i = 1 the disk is short. */
+START_TEST(an_unused_snapshot_goes_sooner_from_a_short_disk)
+{
+    kill_receiver();
+    pause_clock();
+    available_bytes = _i == 0 ? UINT64_MAX : 100;
+    ck_assert_int_eq(is_kept_after(11000), _i == 0);
+    ck_assert(!is_kept_after(110000));
+    start_receiver();
+}
+END_TEST
+
 START_TEST(a_power_cut_has_taken_a_directory)
 {
     char path[FILES_PATH_MAX];
@@ -429,6 +462,7 @@ int main(void)
     tcase_add_checked_fixture(t, setup, teardown);
     tcase_set_timeout(t, 60);
     tcase_add_test(t, half_a_snapshot_is_given_up);
+    tcase_add_loop_test(t, an_unused_snapshot_goes_sooner_from_a_short_disk, 0, 2);
     tcase_add_test(t, a_power_cut_has_taken_a_directory);
     tcase_add_test(t, a_fetch_that_gives_way_to_another_is_removed_for_good);
     tcase_add_test(t, a_fetch_that_is_not_needed_is_removed_for_good);
