@@ -18,7 +18,8 @@ struct expiry {
     uint64_t wall_ms;    /* the wall clock, but no later than the retention clock */
     uint64_t archive_ms; /* the retention of a topic without reserve.time */
     uint64_t backup_ms;  /* the restore window */
-    bool is_agreed;      /* Until it is, those two are only the leader's own (agreement.h). */
+    uint64_t reader_ms;  /* readerExpiryMs */
+    bool is_agreed;      /* Until it is, those three are only the leader's own (agreement.h). */
     bool is_in_grace;    /* The history has changed lately, as by a restore. */
 };
 

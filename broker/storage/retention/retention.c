@@ -85,6 +85,7 @@ struct expiry retention_expiry(struct retention *r)
                            .wall_ms = has_clock ? MIN(wall_ms, clock_ms) : wall_ms,
                            .archive_ms = agreed(r, KEEP_ARCHIVE_HOURS) * HOUR_MS,
                            .backup_ms = agreed(r, KEEP_BACKUP_MS),
+                           .reader_ms = agreed(r, KEEP_READER_MS),
                            .is_in_grace = is_in_grace(r, clock_ms),
                            .is_agreed = agreement_is_reached(&r->agreement)};
 }

@@ -301,12 +301,16 @@ static void begin_pass_over_topics(struct unread_survey *s, enum pass pass)
     s->next_cut = s->query.cuts;
 }
 
-/* Broadcasting consumers commit nothing, so offsets on their topics are left over. The group's other topics and its
- * retries are not theirs. */
+/* Broadcasting consumers commit nothing, so offsets on their topics are left over. But one may only have borrowed the
+ * name of a stopped group, which therefore stays owed until the broadcasting has lasted for readerExpiryMs. */
 static bool is_broadcast(const struct unread_survey *s, const struct progress *p)
 {
     const struct client_group *members = clients_group(s->f->clients, CLIENT_CONSUMER, p->group);
-    return members && members->model.broadcasting && clients_subscription(members, str_of(p->topic->name));
+    if (!members || !members->model.broadcasting || !clients_subscription(members, str_of(p->topic->name)))
+        return false;
+    const struct owed *owed = s->query.owed;
+    const struct known_reader *row = find_row(s, p->topic, p->group);
+    return !owed || (row && row->number < expiry_position(&owed->expiry, owed->expiry.reader_ms));
 }
 
 static void next_with_offsets(struct unread_survey *s)

@@ -22,6 +22,7 @@ from selection import long_case
 
 UPDATE_CONFIG, GROUP_DELETE, RESET, RELEASE_READER, RELAY, OFFSET_MOVED = 25, 207, 222, 30073, 30020, 21
 INDEX_BLOCK_ROWS = 170
+GET_READERS, NOTHING_NEW = 30072, 19
 DAY = 24 * 60  # minutes
 EVERY_HOUR = ";".join(map(str, range(24)))
 ALL = dict(enumerate(BODIES))
@@ -132,6 +133,29 @@ def a_broadcasting_namesake_takes_no_other_topic(root):
                       b'"messageModel":"BROADCASTING","subscriptionDataSet":[{"topic":"Prices","subString":"*"}]}]}')
     turn_over(group)
     assert read(group.client, "Orders") == ALL
+
+
+def offsets_count_until_their_group_has_broadcast_for_long(root):
+    group, _ = leave_orders(Unarchived(root).with_settable_clock())
+    member = group.leader().client()
+
+    def broadcast():
+        member.call(HEARTBEAT, body=b'{"clientID":"c","consumerDataSet":[{"groupName":"billing",'
+                    b'"messageModel":"BROADCASTING","subscriptionDataSet":[{"topic":"Orders","subString":"*"}]}]}')
+        assert refusal(member.call, PULL, pull_fields("Orders", 0, len(BODIES), group="billing")).code == NOTHING_NEW
+
+    def has_read_all():
+        broadcast()
+        return [row["unread"] for row in json.loads(member.call(GET_READERS)[1])["readers"]] == [0]
+
+    until(has_read_all, "the broadcasting member is at the end")
+    turn_over(group)
+    assert read(group.client, "Orders") == ALL
+    for _ in range(2):
+        group.pass_time(2 * DAY)
+        broadcast()
+    turn_over(group)
+    assert not read(group.client, "Orders")
 
 
 def a_relay_is_not_cancelled_while_only_its_copies_are_left(root):
@@ -287,7 +311,8 @@ def a_large_backlog_is_carried_in_many_objects(root):
 
 TESTS = (every_kind_of_group_gets_its_messages, age_takes_only_what_was_read, what_is_read_or_given_up_leaves_the_disk,
          a_reset_goes_back_into_carried_messages, a_light_queue_is_carried_behind_a_stalled_deletion,
-         a_broadcasting_namesake_takes_no_other_topic, a_relay_is_not_cancelled_while_only_its_copies_are_left,
+         a_broadcasting_namesake_takes_no_other_topic, offsets_count_until_their_group_has_broadcast_for_long,
+         a_relay_is_not_cancelled_while_only_its_copies_are_left,
          one_large_message_does_not_size_a_backlog, damage_without_a_good_copy_goes_when_it_is_given_up,
          a_topics_own_retention_is_a_hard_limit,
          the_setting_gives_rocketmqs_behaviour, carried_messages_are_backed_up_and_exported, a_damaged_copy_is_repaired,
