@@ -8,6 +8,7 @@
 #include "broker/messaging/consume/gather.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/request/gate.h"
+#include "broker/state/readers/reader_start.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -226,8 +227,14 @@ static const struct json *take_answer(struct introducer *in, int failed, const s
 static bool was_here_first(const struct introducer *in, struct str group, const struct topic *t)
 {
     const struct asked_peer *peer = peer_progress_find(&in->progress, in->asked_name);
+    if (!peer || t->uid > peer->row.met_uid)
+        return false;
+    const struct known_reader *row =
+        state_reader(in->f->state, &(struct reader_id){t->uid, STR(""), group, STR("")});
+    if (row && reader_start_time_ms(row) != 0 && !is_young(in->f, t))
+        return true;
     uint64_t offset;
-    for (uint32_t id = 0; peer && t->uid <= peer->row.met_uid && id < t->read_queues; id++)
+    for (uint32_t id = 0; id < t->read_queues; id++)
         if (gather_offset(in->gather, group, str_of(t->name), id, &offset) == 0 && offset > 0)
             return true;
     return false;

@@ -130,8 +130,8 @@ static void note_passed_piece(struct statics *statics, const struct request *req
     clients_name(f->clients, req->kept, client);
     if (o->queue_id >= 0 &&
         state_reader(f->state, &(struct reader_id){t->uid, STR(""), o->group, str_of(client)}))
-        (void)reader_tracker_on_pull(statics->reader_tracker, req->kept, o->group, t, (uint32_t)o->queue_id,
-                                     o->offset);
+        (void)reader_tracker_on_pull(statics->reader_tracker, req, o->group, t, (uint32_t)o->queue_id,
+                                     o->offset, NULL);
     reply_ok(&req->reply);
 }
 

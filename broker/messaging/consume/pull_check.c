@@ -11,6 +11,7 @@
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/filter/filters.h"
 #include "broker/pipeline/request/gate.h"
+#include "broker/pipeline/responses/queue_ref.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/protocol/browse.h"
 #include "common/protocol/codes.h"
@@ -204,20 +205,29 @@ static void commit_offset(const struct pulling *pulling, const struct request *r
         (void)gather_commit(pulling->gather, o->group, o->topic, queue_id, offset, NULL, NULL);
 }
 
-static void send_to_start(const struct request *req, const struct check *c)
+static void send_to_start(const struct request *req, const struct pull_order *o,
+                          enum first_pull_verdict verdict, uint64_t start)
 {
-    const struct pull_order *o = c->o;
-    struct pending *p = gate_keep(req);
-    struct pull_result moved = {
-        .status = PULL_OFFSET_MOVED, .reason = "OFFSET_RESET", .suggested_broker = SUGGEST_LEADER};
-    filter_free(c->found.filter);
+    const struct front *f = req->context;
+    struct pending *p = req->kept;
+    if (verdict == FIRST_PULL_HELD)
+        return;
     if (p->on_follower) {
-        gate_again(p);
+        gate_again(gate_keep(req));
         return;
     }
-    ENSURE(state_queue_bounds(c->f->state, o->topic, (uint32_t)o->queue_id, &moved.min_offset,
+    if (verdict == FIRST_PULL_LOADS) {
+        queue_ref_load(req, &(struct queue_ref){.topic = o->topic, .queue_id = o->queue_id}, start);
+        return;
+    }
+    struct pull_result moved = {.status = verdict == FIRST_PULL_LATE ? rewind_status(req, o, false)
+                                                                     : PULL_OFFSET_MOVED,
+                                .reason = "OFFSET_RESET",
+                                .next_offset = start,
+                                .suggested_broker = SUGGEST_LEADER};
+    (void)gate_keep(req);
+    ENSURE(state_queue_bounds(f->state, o->topic, (uint32_t)o->queue_id, &moved.min_offset,
                               &moved.max_offset) == 0);
-    moved.next_offset = moved.min_offset;
     o->done(p, &moved);
     gate_end(p);
 }
@@ -241,11 +251,17 @@ static void serve(const struct request *req, const struct check *c)
     }
     if (o->commits && o->commit_offset >= 0 && !req->repeated)
         commit_offset(c->pulling, req, o);
-    if (c->found.shared || reader_tracker_on_pull(c->pulling->reader_tracker, req->kept, o->group, topic,
-                                                  (uint32_t)o->queue_id, o->offset))
+    uint64_t start;
+    enum first_pull_verdict verdict =
+        c->found.shared ? FIRST_PULL_PASSES
+                        : reader_tracker_on_pull(c->pulling->reader_tracker, req, o->group, topic,
+                                                 (uint32_t)o->queue_id, o->offset, &start);
+    if (verdict == FIRST_PULL_PASSES) {
         pull_serve(c->pulling, req, o, &c->found);
-    else
-        send_to_start(req, c);
+    } else {
+        filter_free(c->found.filter);
+        send_to_start(req, o, verdict, start);
+    }
 }
 
 /* Returns NULL if the group has yet to be created. */

@@ -6,6 +6,7 @@
 
 #include "broker/messaging/consume/first_pulls.h"
 #include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/group_start.h"
 #include "broker/messaging/consume/young.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/context/counters.h"
@@ -116,10 +117,15 @@ static void find_lost_start(const struct front *f, const struct topic *t, struct
     int rc = 0;
     if (group_starts_at_the_end(f->clients, q->group) && !group_reads_whole_queue(f, q->topic, q->group))
         rc = first > 0 ? ERR_NOT_FOUND : young_check_queue(f, q->topic, q->queue_id);
+    uint64_t start = first;
+    if (rc == ERR_NOT_FOUND)
+        rc = group_start_find(f, q, &start);
     if (rc == 0) {
-        reader->safe.low = reader->safe.high = first;
+        reader->safe.low = MIN(reader->safe.low, start);
+        reader->safe.high = MIN(reader->safe.high, start);
     } else if (rc == ERR_AGAIN) {
-        reader->safe.low = reader->row_to_load = first;
+        reader->safe.low = first;
+        reader->row_to_load = start;
         reader->is_start_unknown = true;
     }
 }
@@ -190,6 +196,18 @@ int rewind_start_offset(const struct front *f, struct gather *gather, const stru
                  state_is_archived(f->state, q->topic, q->queue_id, reader.row_to_load);
     *offset = waits ? reader.row_to_load : reader.safe.low;
     return waits ? ERR_AGAIN : 0;
+}
+
+int rewind_group_start(const struct front *f, struct gather *gather, const struct offset_name *q,
+                       uint64_t *offset)
+{
+    uint64_t end_at_change = 0;
+    int rc = group_start_find(f, q, offset);
+    int rewound = rc == ERR_AGAIN ? ERR_NOT_FOUND : rewind_start_offset(f, gather, q, &end_at_change);
+    if (rewound == ERR_NOT_FOUND)
+        return rc;
+    *offset = rc == 0 && rewound == 0 ? MIN(*offset, end_at_change) : end_at_change;
+    return rewound;
 }
 
 /* ---- sessions ---- */

@@ -93,6 +93,9 @@ bool rewind_find_light_reader(const struct front *f, const struct pending *reque
  * offset with the old history. ERR_NOT_FOUND: this group is not checked on it. ERR_AGAIN: load row *offset first. */
 int rewind_start_offset(const struct front *f, struct gather *gather, const struct offset_name *q,
                         uint64_t *offset) MUSTCHECK;
+/* The same for a group that asks for the end: it begins there or at its start (group_start.h), whichever is earlier. */
+int rewind_group_start(const struct front *f, struct gather *gather, const struct offset_name *q,
+                       uint64_t *offset) MUSTCHECK;
 
 /* Returns rewind_pull.obeys for this request. */
 bool rewind_obeys(const struct request *req, const struct pull_order *order);

@@ -11,6 +11,7 @@
 #include "broker/messaging/pop/view.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/clients/start_tracker.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/filter/filters.h"
@@ -318,6 +319,19 @@ static struct pop *pop_new(struct pops *pops, const struct request *req, const s
     return pop;
 }
 
+/* A group's first pop fixes where it begins, so its start must be known by then. Returns true if the request has been
+ * taken over. */
+static bool waits_for_start(struct pops *pops, const struct request *req, const struct pop_request *request)
+{
+    const struct state *state = pops->f->state;
+    const struct topic *t = state_topic(state, request->topic);
+    reader_tracker_on_topic(pops->reader_tracker, request->group, t, STR(""));
+    return request->kind == POP_TAKE && !request->from_first &&
+           !state_has_offsets(state, request->group, t) &&
+           start_tracker_holds(reader_tracker_starts(pops->reader_tracker), req,
+                               &(struct reader_id){t->uid, STR(""), request->group, STR("")});
+}
+
 void pop_start(struct pops *pops, struct request *req, const struct pop_request *request)
 {
     const struct front *f = req->context;
@@ -333,10 +347,11 @@ void pop_start(struct pops *pops, struct request *req, const struct pop_request 
         reply_code(&req->reply, code, "%s", err.text);
         return;
     }
+    if (request->kind != POP_PEEK && waits_for_start(pops, req, request)) {
+        filter_free(filter);
+        return;
+    }
     metric_add(&f->counters->pulls, request->kind == POP_TAKE);
-    if (request->kind != POP_PEEK)
-        reader_tracker_on_topic(pops->reader_tracker, request->group, state_topic(f->state, request->topic),
-                                STR(""));
     struct pop *pop = pop_new(pops, req, request, group, filter);
     if (pops->count > POPS_MAX || pops->bytes > HOLD_MAX_BYTES)
         dispatcher_answer(pop, (struct pop_result){.status = POP_TOO_MANY_WAIT});

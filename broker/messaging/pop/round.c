@@ -303,8 +303,8 @@ static bool find_start(const struct builder *b, const struct view *view, uint64_
             rc = view->min == 0 ? young_check_queue(b->f, d->topic, b->queue_id) : ERR_NOT_FOUND;
         *offset = rc == ERR_NOT_FOUND ? view->max : view->min;
         if (rc == ERR_NOT_FOUND && !is_retired)
-            rc = rewind_start_offset(b->f, b->pops->gather,
-                                     &(struct offset_name){d->group, d->topic, b->queue_id}, offset);
+            rc = rewind_group_start(b->f, b->pops->gather,
+                                    &(struct offset_name){d->group, d->topic, b->queue_id}, offset);
     }
     if (rc != ERR_AGAIN)
         *offset = MIN(MAX(*offset, view->min), view->max);

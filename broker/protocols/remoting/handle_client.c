@@ -6,6 +6,7 @@
 #include "broker/messaging/transaction/hasten.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/member_copies.h"
+#include "broker/pipeline/clients/start_tracker.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/filter/filters.h"
 #include "broker/pipeline/replica/watchers.h"
@@ -13,6 +14,7 @@
 #include "broker/protocols/remoting/peer_subscriptions.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/base/crc.h"
+#include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/grpc_fields.h"
 
@@ -125,25 +127,35 @@ static void subscribe(const struct front *f, struct client_group *g, const struc
             (int)topic.len, topic.p, expression.len);
 }
 
+/* Returns true if the answer should wait for the start of a new subscription. */
+static bool note_reader(const struct client_handlers *handlers, const struct client_group *g,
+                        const struct client *who, struct str topic)
+{
+    const struct topic *t = state_topic(handlers->f->state, topic);
+    struct str member = g->model.broadcasting ? str_of(who->id) : STR("");
+    if (!t)
+        start_tracker_expect_topic(reader_tracker_starts(handlers->reader_tracker), topic, str_of(g->name),
+                                   member);
+    return reader_tracker_on_topic(handlers->reader_tracker, str_of(g->name), t, member);
+}
+
 /* A broadcasting member reads only the topics in its own list, if the heartbeat has one. */
-static void note_readers(const struct client_handlers *handlers, const struct client_group *g,
+static bool note_readers(const struct client_handlers *handlers, const struct client_group *g,
                          const struct client *who, const struct json *list)
 {
+    bool waits = false;
     if (g->model.broadcasting && list) {
         for (const struct json *s = list->first; s; s = s->next)
             if (clients_subscription(g, json_get_str(s, "topic")))
-                reader_tracker_on_topic(handlers->reader_tracker, str_of(g->name),
-                                        state_topic(handlers->f->state, json_get_str(s, "topic")),
-                                        str_of(who->id));
-        return;
+                waits |= note_reader(handlers, g, who, json_get_str(s, "topic"));
+        return waits;
     }
     struct walk walk;
     clients_walk_subscriptions(handlers->f->clients, g, &walk);
     for (const struct subscription *s; (s = walk_next(&walk));)
-        reader_tracker_on_topic(handlers->reader_tracker, str_of(g->name),
-                                state_topic(handlers->f->state, str_of(s->topic)),
-                                g->model.broadcasting ? str_of(who->id) : STR(""));
+        waits |= note_reader(handlers, g, who, str_of(s->topic));
     walk_end(&walk);
+    return waits;
 }
 
 static void note_pop_filters(const struct client_handlers *handlers, const struct client_group *g,
@@ -172,14 +184,15 @@ static uint32_t subscriptions_digest(const struct client_group *g, const struct 
     return member ? member->wishes_digest : 0;
 }
 
-static void join_consumer(const struct client_handlers *handlers, const struct json *consumer,
+/* Returns what note_reader does. */
+static bool join_consumer(const struct client_handlers *handlers, const struct json *consumer,
                           bool with_subscriptions, const struct client *who, struct err *refusal)
 {
     const struct front *f = handlers->f;
     struct str name = json_get_str(consumer, "groupName");
     struct client_group *g = join(f, CLIENT_CONSUMER, name, who, refusal);
     if (!g)
-        return;
+        return false;
     struct client_model model = read_model(consumer);
     clients_set_model(g, &model);
     const struct json *list = json_get(consumer, "subscriptionDataSet");
@@ -194,9 +207,34 @@ static void join_consumer(const struct client_handlers *handlers, const struct j
     }
     front_want_group(f, name, !model.broadcasting);
     reader_tracker_on_group(handlers->reader_tracker, name);
-    note_readers(handlers, g, who, with_subscriptions ? list : NULL);
+    bool waits = note_readers(handlers, g, who, with_subscriptions ? list : NULL);
     if (with_subscriptions && !model.broadcasting)
         note_pop_filters(handlers, g, who, list, subscriptions_digest(g, who) == old_digest);
+    return waits;
+}
+
+static void reply_joined(const struct reply_to *to)
+{
+    struct remoting_out out;
+    reply_begin(to, &out, RC_SUCCESS, (struct str){NULL, 0});
+    remoting_put_bool(&out, "IS_SUPPORT_HEART_BEAT_V2", true);
+    remoting_put_bool(&out, "IS_SUB_CHANGE", true); /* always ask for the full form next time */
+    reply_out(to, &out, NULL);
+}
+
+static void on_starts_recorded(void *arg)
+{
+    reply_joined(arg);
+    free(arg);
+}
+
+/* Whatever is sent after this answer must lie behind the starts of the client's subscriptions. */
+static void reply_after_starts(const struct client_handlers *handlers, const struct request *req)
+{
+    struct reply_to *to = mem_new(1, sizeof *to);
+    *to = req->reply;
+    if (!start_tracker_wait(reader_tracker_starts(handlers->reader_tracker), on_starts_recorded, to))
+        on_starts_recorded(to);
 }
 
 /* One process sends one heartbeat for all its groups. A group that is refused does not keep the others out. */
@@ -209,19 +247,17 @@ static void join_all(const struct client_handlers *handlers, const struct reques
     for (const struct json *n = list ? list->first : NULL; n; n = n->next)
         join_producer(handlers, json_get_str(n, "groupName"), who, &refusal);
     list = json_get(heartbeat, "consumerDataSet");
+    bool waits = false;
     for (const struct json *n = list ? list->first : NULL; n; n = n->next)
-        join_consumer(handlers, n, !json_get_bool(heartbeat, "withoutSub", false), who, &refusal);
+        waits |= join_consumer(handlers, n, !json_get_bool(heartbeat, "withoutSub", false), who, &refusal);
     f->raise(f, &(struct front_event){EVENT_HEARTBEAT, .heartbeat = {req, heartbeat}});
     clients_settle(f->clients);
-    if (refusal.code != 0) {
+    if (refusal.code != 0)
         reply_err(&req->reply, &refusal);
-        return;
-    }
-    struct remoting_out out;
-    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
-    remoting_put_bool(&out, "IS_SUPPORT_HEART_BEAT_V2", true);
-    remoting_put_bool(&out, "IS_SUB_CHANGE", true); /* always ask for the full form next time */
-    reply_out(&req->reply, &out, NULL);
+    else if (waits)
+        reply_after_starts(handlers, req);
+    else
+        reply_joined(&req->reply);
 }
 
 void handle_heartbeat(struct request *req)

@@ -5,6 +5,7 @@
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/consume/finished.h"
 #include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/group_start.h"
 #include "broker/messaging/consume/guard.h"
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/pull.h"
@@ -13,6 +14,7 @@
 #include "broker/messaging/lite/lite.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/remote_members.h"
+#include "broker/pipeline/clients/start_tracker.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/responses/answer.h"
@@ -40,17 +42,49 @@ static bool starts_at_a_time(const struct clients *table, struct str group)
     return members && strcmp(members->model.from_where, "CONSUME_FROM_TIMESTAMP") == 0;
 }
 
+/* Returns true if the sender is a member whose heartbeat does not tell where it wants to begin. */
+static bool may_ask_for_the_end(const struct front *f, const struct pending *request, struct str group)
+{
+    const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, group);
+    char client[CLIENT_ID_MAX + 1];
+    clients_name(f->clients, request, client);
+    return members && strcmp(members->model.from_where, "CONSUME_FROM_LAST_OFFSET") == 0 &&
+           clients_member(members, str_of(client));
+}
+
+/* As first_offset, for a queue with messages that a group which asks for the end passes over. */
+static int first_offset_in_old_queue(const struct consume_handlers *handlers, const struct request *req,
+                                     const struct offset_name *q, uint64_t *offset)
+{
+    const struct front *f = handlers->f;
+    const struct topic *t = state_topic(f->state, q->topic);
+    bool wants_end = group_starts_at_the_end(f->clients, q->group);
+    bool may_want_end = wants_end || may_ask_for_the_end(f, req->kept, q->group);
+    if (may_want_end && start_tracker_holds(reader_tracker_starts(handlers->pulling->reader_tracker), req,
+                                            &(struct reader_id){t->uid, STR(""), q->group, STR("")}))
+        return ERR_BUSY;
+    if (wants_end)
+        return rewind_group_start(f, handlers->gather, q, offset);
+    uint64_t end_at_change;
+    if (rewind_start_offset(f, handlers->gather, q, &end_at_change) != ERR_NOT_FOUND)
+        return 0; /* Such a group may want the older messages, too. */
+    int rc = may_want_end ? group_start_find(f, q, offset) : ERR_NOT_FOUND;
+    if (rc == 0)
+        group_start_offer(handlers->offered_starts, req->kept, t, q->queue_id, *offset);
+    return rc == ERR_AGAIN ? rc : ERR_NOT_FOUND;
+}
+
 /* Where a group begins that has no offset on the queue. Returns 0; ERR_AGAIN when row *offset has to be loaded first;
- * or ERR_NOT_FOUND: the client decides, by its consumeFromWhere.
+ * ERR_BUSY when the request has been taken over; or ERR_NOT_FOUND: the client decides, by its consumeFromWhere.
  *
- * A client that decides asks a second question, mostly for the end of the queue (30), and begins there. What was
- * stored between its two questions is never delivered to the group. So the client may decide only where the
- * group passes over old messages anyway; not when the queue is empty or not made yet, when its first message is
- * young, when all its messages are meant for this group, or when the history has changed. */
-static int first_offset(const struct consume_handlers *handlers, const struct remoting_cmd *cmd,
+ * A client that decides asks a second question, mostly for the end of the queue (30), and begins there. So the client
+ * may decide only where the group passes over old messages anyway; not when the queue is empty or not made yet, when
+ * its first message is young, when all its messages are meant for this group, or when the history has changed. */
+static int first_offset(const struct consume_handlers *handlers, const struct request *req,
                         const struct queue_ref *q, struct str group, uint64_t *offset)
 {
     const struct front *f = handlers->f;
+    const struct remoting_cmd *cmd = req->cmd;
     if (!remoting_bool_or(cmd, "setZeroIfNotFound", true) || q->queue_id < 0)
         return ERR_NOT_FOUND;
     *offset = q->min;
@@ -63,13 +97,8 @@ static int first_offset(const struct consume_handlers *handlers, const struct re
     int rc = q->min > 0 ? ERR_NOT_FOUND : young_check_queue(f, q->topic, (uint32_t)q->queue_id);
     if (rc != ERR_NOT_FOUND)
         return rc;
-    uint64_t end_at_change = 0;
-    rc = rewind_start_offset(f, handlers->gather,
-                             &(struct offset_name){group, q->topic, (uint32_t)q->queue_id}, &end_at_change);
-    if (!group_starts_at_the_end(f->clients, group)) /* Any other group may want the older messages, too. */
-        return rc == ERR_AGAIN ? 0 : rc;
-    *offset = end_at_change;
-    return rc;
+    return first_offset_in_old_queue(handlers, req,
+                                     &(struct offset_name){group, q->topic, (uint32_t)q->queue_id}, offset);
 }
 
 /* The field `leases` is our own: it asks a POP group's cursor, when it last made progress, and for a body with the
@@ -230,8 +259,8 @@ void handle_offset_query(struct request *req)
     if (rewind_find_reader(handlers->f, handlers->gather, req->kept, &name, &reader))
         rewind_on_offset_query(handlers->rewind, &reader, rc == 0);
     if (rc) {
-        rc = first_offset(handlers, req->cmd, &q, group, &offset);
-        if (rc == 0 && asks_other_replicas(handlers, req, &q, group))
+        rc = first_offset(handlers, req, &q, group, &offset);
+        if (rc == ERR_BUSY || (rc == 0 && asks_other_replicas(handlers, req, &q, group)))
             return;
     }
     if (rc == ERR_AGAIN)

@@ -3,6 +3,7 @@
  * Also how far the queues of the delay levels are delivered (45). Follows RocketMQ's AdminBrokerProcessor.
  */
 #include "broker/cluster/static/static.h"
+#include "broker/messaging/consume/group_start.h"
 #include "broker/messaging/consume/rewind.h"
 #include "broker/messaging/lite/lite.h"
 #include "broker/pipeline/clients/forms.h"
@@ -28,8 +29,13 @@ void handle_offset_max(struct request *req)
     if (light_serves_queue(handlers->lite, req) || static_serves_offset(handlers->statics, req))
         return;
     struct queue_ref q;
-    if (queue_ref_read(req, &q))
-        reply_offset(handlers, req, &q, q.max);
+    if (!queue_ref_read(req, &q))
+        return;
+    uint64_t end = q.max;
+    if (q.exists)
+        end = group_start_take(handlers->offered_starts, req->kept, state_topic(handlers->f->state, q.topic),
+                               (uint32_t)q.queue_id, q.max);
+    reply_offset(handlers, req, &q, end);
 }
 
 void handle_offset_min(struct request *req)

@@ -22,6 +22,7 @@ struct consume_handlers {
     const struct front *f;
     struct lock_splits *lock_splits;
     struct finished *finished;
+    struct offered_starts *offered_starts;
     struct rewind *rewind;
     struct gather *gather;
     struct guard *guard;
@@ -82,6 +83,7 @@ struct report_handlers {
     struct replica_drain *replica_drain;
     struct gather *gather;
     struct lite *lite;
+    struct start_exchange *start_exchange;
     const struct raft_status *raft_status;
     const struct group_progress *group_progress;
 };

@@ -4,7 +4,7 @@
 
 /* The values of ReaderChange.action in proto/command.proto. */
 enum reader_action {
-    READER_SEEN,
+    READER_SEEN, /* From LEVEL_OWED, time_ms says when a new reader subscribed. A follower sends its age there. */
     READER_DROP,
     /* These are an operator's, and leave release marks. */
     READER_RELEASE_TOPIC,    /* It drops the group's rows on the topic and on all its lite topics. */
@@ -14,7 +14,7 @@ enum reader_action {
     READER_INTRODUCED,
     /* From LEVEL_OWED. This one is an operator's, has no group, and sets the topic's release mark. */
     READER_RELEASE_KEPT,
-    /* The others change only the marks of claim_marks.h. */
+    /* These change only the marks of claim_marks.h. */
     READER_RETURNED,  /* The group has been seen, on this topic unless its uid is 0. */
     READER_IDLE,      /* It has run without the topic for time_ms more. */
     READER_LEFT,      /* It has left the topic, if it has been idle for time_ms. */
@@ -23,6 +23,9 @@ enum reader_action {
     READER_REVIEWED,  /* The review is over. */
     READER_ABSENT,    /* The new group is a trial group, if it was last seen at time_ms. */
     READER_UNMARKED,  /* The mark on the whole group goes. */
+    /* These two change only a reader's start (reader_start.h). */
+    READER_EARLIER, /* It subscribed at time_ms already. The row is made if it is missing. */
+    READER_SHARED,  /* The other broker groups know the start, and have no earlier one. */
 };
 
 #endif

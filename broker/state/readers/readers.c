@@ -8,7 +8,9 @@
 #include "broker/state/light/light.h"
 #include "broker/state/readers/claim_marks.h"
 
-#define RECORD_MAX (8 + 4 + 4 + READER_KEY_MAX + 8 * READER_QUEUES_MAX)
+#define RECORD_MAX (8 + 4 + 4 + READER_KEY_MAX + 8 + 8 + 1 + 8 * READER_QUEUES_MAX)
+#define HAS_START \
+    0x80000000u /* It is set in the length of a record's id if the fields of a start follow that. */
 
 typedef Ledgermq__Command__ReaderChange change_command;
 
@@ -158,8 +160,14 @@ static size_t encode(const struct known_reader *r, uint8_t fields[RECORD_MAX])
     struct wr w = wr_of(fields, RECORD_MAX);
     wr_le64(&w, r->seen_ms);
     wr_le32(&w, r->first_queues);
-    wr_le32(&w, r->hh.keylen);
+    bool has_start = r->subscribed_ms != 0 || r->earlier_ms != 0 || r->is_shared;
+    wr_le32(&w, r->hh.keylen | (has_start ? HAS_START : 0));
     wr_bytes(&w, r->key, r->hh.keylen);
+    if (has_start) {
+        wr_le64(&w, r->subscribed_ms);
+        wr_le64(&w, r->earlier_ms);
+        wr_u8(&w, r->is_shared);
+    }
     for (uint32_t i = 0; i < r->mark_count; i++)
         wr_le64(&w, r->marks[i]);
     return (size_t)(w.p - fields);
@@ -187,6 +195,17 @@ static void grow_marks(struct state *s, struct known_reader *r, size_t count)
 
 /* ---- the command ---- */
 
+static void note_start(const struct state *s, struct known_reader *r, const change_command *change,
+                       bool is_new)
+{
+    if (s->level < LEVEL_OWED || change->time_ms == 0)
+        return;
+    if (change->action == READER_EARLIER)
+        r->earlier_ms = r->earlier_ms != 0 ? MIN(r->earlier_ms, change->time_ms) : change->time_ms;
+    else if (is_new)
+        r->subscribed_ms = change->time_ms;
+}
+
 /* New rows get `number` and the next one. */
 static void put(struct state *s, const struct reader_id *id, const change_command *change, uint64_t seen_ms,
                 uint64_t number)
@@ -198,10 +217,15 @@ static void put(struct state *s, const struct reader_id *id, const change_comman
         refuse(s, RC_SYSTEM_ERROR, "%u readers are known, and no more fit", READER_ROWS_MAX);
         return;
     }
-    renew(s, group ? group : add(s, &of_group, number), seen_ms);
+    bool is_new = !row;
+    group = group ? group : add(s, &of_group, number);
+    if (!is_member)
+        note_start(s, group, change, is_new);
+    renew(s, group, seen_ms);
     if (!is_member)
         return;
     row = row ? row : add(s, id, number + 1);
+    note_start(s, row, change, is_new);
     if (change->action == READER_INTRODUCED)
         row->first_queues = 0;
     grow_marks(s, row, change->n_marks);
@@ -284,6 +308,20 @@ static void release_kept(struct state *s, uint32_t topic_uid, uint64_t number, d
         renew(s, mark ? mark : add(s, &id, number), position);
 }
 
+static void change_start(struct state *s, const struct reader_id *id, const change_command *change,
+                         uint64_t seen_ms, uint64_t number)
+{
+    if (id->group.len == 0 || !is_valid(s, id))
+        return;
+    struct known_reader *row = find(s, id);
+    if (change->action == READER_EARLIER) {
+        put(s, id, change, seen_ms, number);
+    } else if (row) {
+        row->is_shared = true;
+        renew(s, row, row->seen_ms);
+    }
+}
+
 /* A change for a topic or group that has been deleted meanwhile is ignored. */
 static void apply_changes(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
@@ -296,6 +334,8 @@ static void apply_changes(struct state *s, const struct entry *e, const Protobuf
             claim_marks_apply(s, change, cmd->seen_ms);
             if (change->action == READER_RELEASE_KEPT)
                 release_kept(s, id.topic_uid, e->body_pos + 2 * i, e->body_pos);
+            if (change->action == READER_EARLIER || change->action == READER_SHARED)
+                change_start(s, &id, change, cmd->seen_ms, e->body_pos + 2 * i);
             if (change->action >= READER_RELEASE_KEPT)
                 continue;
         }
@@ -368,8 +408,8 @@ static bool is_key(struct str key)
 static int load(struct state *s, struct rd *key, struct rd *value)
 {
     uint64_t number = rd_be64(key), seen_ms = rd_le64(value);
-    uint32_t first_queues = rd_le32(value);
-    struct str names = rd_str(value, rd_le32(value));
+    uint32_t first_queues = rd_le32(value), length = rd_le32(value);
+    struct str names = rd_str(value, length & ~HAS_START);
     if (key->bad || rd_left(key) > 0 || value->bad || !is_key(names))
         return ERR_DAMAGED;
     struct reader_id id = reader_id_of_key((const uint8_t *)names.p);
@@ -378,10 +418,15 @@ static int load(struct state *s, struct rd *key, struct rd *value)
     struct known_reader *r = add(s, &id, number);
     r->seen_ms = seen_ms;
     r->first_queues = first_queues;
+    if (length & HAS_START) {
+        r->subscribed_ms = rd_le64(value);
+        r->earlier_ms = rd_le64(value);
+        r->is_shared = rd_u8(value) != 0;
+    }
     grow_marks(s, r, rd_left(value) / 8);
     for (uint32_t i = 0; i < r->mark_count; i++)
         r->marks[i] = rd_le64(value);
-    return rd_left(value) > 0 ? ERR_DAMAGED : 0;
+    return value->bad || rd_left(value) > 0 ? ERR_DAMAGED : 0;
 }
 
 static uint64_t digest(const struct state *s)

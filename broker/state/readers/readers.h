@@ -42,7 +42,11 @@ struct known_reader {
     uint32_t first_queues;            /* The topic had this many read queues when the row was made. */
     struct known_reader *members;     /* of a broadcasting group; `next` leads to the others */
     struct known_reader *prev, *next; /* among the members */
-    uint64_t number;                  /* names its record in the checkpoint */
+    uint64_t number; /* It names its record, and is a log position in the entry that made it. */
+    /* These belong to its start (reader_start.h). The times are of the wall clock, and 0 if there is none. */
+    uint64_t subscribed_ms; /* The subscription that made the row reached this broker group. */
+    uint64_t earlier_ms; /* The reader had subscribed before, at another broker group or during an outage. */
+    bool is_shared;      /* The start has been compared with all other broker groups. */
     UT_hash_handle hh;
     uint8_t key[];
 };

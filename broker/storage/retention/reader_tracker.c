@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/clients/start_tracker.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
@@ -13,6 +14,7 @@
 #include "broker/state/light/light.h"
 #include "broker/state/readers/claim_marks.h"
 #include "broker/state/readers/peer_groups.h"
+#include "broker/state/readers/reader_start.h"
 #include "broker/state/retention/retention.h"
 #include "broker/storage/retention/age_clock.h"
 #include "broker/storage/retention/agreement.h"
@@ -35,10 +37,12 @@
 #define GRACE_MS        600000u /* A new leader gives consumers this long to return before any expires. */
 #define CLOCK_STEP_MS   60000u  /* The wall clock has been set if it gains this much in one tick. */
 #define ROWS_PER_MS     8u /* A large table lengthens the pause between sweeps by 1 ms for this many rows. */
-/* Limits how often a member is sent to the start of a new queue. Then it may begin where it asks. */
+/* Limits how often a member is sent back at its first pull on a queue. Then it may begin where it asks. */
 #define REDIRECTS_MAX   3u
 #define STEPS_PER_PIECE 256u
 #define TELL_TIMEOUT_MS 3000u
+/* A subscription that is proposed later than this may have been answered before its row is applied. */
+#define LATE_MS (START_WAIT_MS / 4)
 
 /* A change that waits for its entry, or the places of a consumer that may be a broadcasting member. */
 struct note {
@@ -60,6 +64,7 @@ struct reader_tracker {
     struct age_clock *clock;
     const struct agreement *agreement;
     struct claim_tracker *claim_tracker;
+    struct start_tracker *starts;
     struct note *notes;
     TAILQ_HEAD(, note) queue;
     uint32_t place_count;
@@ -212,37 +217,54 @@ static bool has_room(const struct front *f, const struct reader_id *id)
     return state_reader_count(f->state) + (id->client.len > 0 ? 2 : 1) <= READER_ROWS_MAX;
 }
 
-static void note_seen(struct reader_tracker *t, const struct reader_id *id)
+/* Returns true if a new reader has been noted. */
+static bool note_seen(struct reader_tracker *t, const struct reader_id *id)
 {
     const struct front *f = t->f;
     const struct known_reader *r = state_reader(f->state, id);
     if (!is_due(t, r) || !may_record(f, id))
-        return;
+        return false;
     struct note *n = r || has_room(f, id) ? get_note(t, id) : NULL;
     if (!n) {
         LOG_WARN_EVERY(10000, "there is no room to record a reader, so retention may not wait for it",
                        "group=%s readers=%u", light_name_as_field(id->group).text,
                        state_reader_count(f->state));
-        return;
+        return false;
     }
     enqueue(t, n, READER_SEEN);
     if (!r)
         flush_soon(t);
+    return !r;
 }
 
-void reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str group,
+/* While an entry is under way, it may have this reader already. */
+static bool note_again(void *arg, const struct reader_id *id)
+{
+    struct reader_tracker *t = arg;
+    if (t->is_proposing)
+        return true;
+    if (!is_recording(t->f))
+        return false;
+    front_want_group(t->f, id->group, false);
+    return note_seen(t, id);
+}
+
+bool reader_tracker_on_topic(struct reader_tracker *reader_tracker, struct str group,
                              const struct topic *topic, struct str member)
 {
     const struct front *f = reader_tracker->f;
     claim_tracker_on_topic(reader_tracker->claim_tracker, group, topic);
     if (!topic || !is_recording(f) || (member.len == 0 && state_has_offsets(f->state, group, topic)))
-        return;
+        return false;
     struct reader_id id = {topic->uid, STR(READER_ALL_LITE_TOPICS), group, member};
     if (!is_due(reader_tracker, state_reader(f->state, &id))) /* This spares lite pops the parsing below. */
-        return;
+        return false;
     if (member.len > 0 || !reader_tracker_is_lite_group(f->state, group, topic))
         id.light_queue = STR("");
-    note_seen(reader_tracker, &id);
+    if (!note_seen(reader_tracker, &id))
+        return false;
+    start_tracker_add(reader_tracker->starts, &id, 0);
+    return start_tracker_awaits(reader_tracker->starts, &id);
 }
 
 void reader_tracker_on_group(struct reader_tracker *reader_tracker, struct str group)
@@ -299,36 +321,97 @@ static void note_place(struct reader_tracker *t, struct note *n, const struct kn
         flush_soon(t);
 }
 
+/* A member's first pull on a queue, beyond that queue's beginning. */
+struct first_place {
+    const struct request *req;
+    const struct known_reader *member;
+    const struct topic *topic;
+    uint32_t queue_id;
+    uint64_t offset, min, max;
+};
+
+/* Returns true if the member's connection has read the queue from `start` on before its heartbeat named it here. */
+static bool has_read_unnamed(const struct reader_tracker *t, const struct first_place *first, uint64_t start)
+{
+    const struct pending *pull = first->req->kept;
+    char address[ADDR_TEXT_MAX];
+    addr_text(&pull->client, address);
+    struct reader_id id = first->member->id;
+    id.client = str_of(address);
+    uint8_t key[READER_KEY_MAX];
+    uint32_t len = reader_key(&id, key);
+    struct note *n;
+    HASH_FIND(hh, t->notes, key, len, n);
+    uint64_t mark = n && first->queue_id < n->place_count ? n->places[first->queue_id].confirmed : 0;
+    return mark > 0 && mark - 1 <= start;
+}
+
+static enum first_pull_verdict judge_first_pull(struct reader_tracker *t, struct first_place first,
+                                                uint64_t *start)
+{
+    struct state *state = t->f->state;
+    const struct pending *pull = first.req->kept;
+    if (first.queue_id >= first.member->first_queues || state_awaits_peer_group(state, first.topic)) {
+        if (start)
+            *start = first.min;
+        return FIRST_PULL_NEW_QUEUE;
+    }
+    if (!start || first.offset > first.max || !reader_start_applies(state, &first.member->id))
+        return FIRST_PULL_PASSES;
+    if (pull->on_follower && reader_start_is_unshared(state, first.member))
+        return FIRST_PULL_LATE;
+    if (!pull->on_follower && start_tracker_holds(t->starts, first.req, &first.member->id))
+        return FIRST_PULL_HELD;
+    if (reader_start_find(state, first.member, first.queue_id, start) != 0)
+        return FIRST_PULL_LOADS;
+    return first.offset > *start && !has_read_unnamed(t, &first, *start) ? FIRST_PULL_LATE
+                                                                         : FIRST_PULL_PASSES;
+}
+
 /* Places are kept also for a consumer that has no row: its heartbeat may be on its way from a follower. */
-bool reader_tracker_on_pull(struct reader_tracker *reader_tracker, const struct pending *pull,
-                            struct str group, const struct topic *topic, uint32_t queue_id, int64_t offset)
+enum first_pull_verdict reader_tracker_on_pull(struct reader_tracker *reader_tracker,
+                                               const struct request *req, struct str group,
+                                               const struct topic *topic, uint32_t queue_id, int64_t offset,
+                                               uint64_t *start)
 {
     const struct front *f = reader_tracker->f;
+    const struct pending *pull = req->kept;
     struct reader_tracker *t = reader_tracker;
     uint64_t min, max;
     if (!is_recording(f) || !reader_tracker_counts_group(group) || offset < 0 ||
         state_queue_bounds(f->state, str_of(topic->name), queue_id, &min, &max) != 0)
-        return true;
+        return FIRST_PULL_PASSES;
     char client[CLIENT_ID_MAX + 1];
     clients_name(f->clients, pull, client);
     struct reader_id id = {topic->uid, STR(""), group, str_of(client)};
     const struct known_reader *member = state_reader(f->state, &id);
     if (!member && state_has_offsets(f->state, group, topic))
-        return true;
+        return FIRST_PULL_PASSES;
+    if (!member && start && !pull->on_follower && start_tracker_awaits(t->starts, &id) &&
+        start_tracker_holds(t->starts, req, &id))
+        return FIRST_PULL_HELD;
     note_seen(t, member ? &id : &(struct reader_id){topic->uid, STR(""), group, STR("")});
-    bool skips_start = member && reader_mark(member, queue_id) == 0 && (uint64_t)offset > min &&
-                       (queue_id >= member->first_queues || state_awaits_peer_group(f->state, topic));
-    if (pull->on_follower)
-        return !skips_start;
-    struct note *n = get_note(t, &id);
+    struct note *n = pull->on_follower ? NULL : get_note(t, &id);
     struct reader_place *p = n ? get_place(t, n, queue_id) : NULL;
-    if (!p)
-        return true;
-    n->used_ms = loop_now_ms(f->loop);
-    if (skips_start && p->latest == 0 && p->redirects++ < REDIRECTS_MAX)
-        return false;
-    note_place(t, n, member, queue_id, (uint64_t)offset <= max ? (uint64_t)offset : 0);
-    return true;
+    if (p)
+        n->used_ms = loop_now_ms(f->loop);
+    if (member && reader_mark(member, queue_id) == 0 && (uint64_t)offset > min &&
+        (pull->on_follower || (p && p->latest == 0 && p->redirects < REDIRECTS_MAX))) {
+        enum first_pull_verdict verdict = judge_first_pull(
+            t, (struct first_place){req, member, topic, queue_id, (uint64_t)offset, min, max}, start);
+        if (p && (verdict == FIRST_PULL_NEW_QUEUE || verdict == FIRST_PULL_LATE))
+            p->redirects++;
+        if (verdict != FIRST_PULL_PASSES)
+            return verdict;
+    }
+    if (p)
+        note_place(t, n, member, queue_id, (uint64_t)offset <= max ? (uint64_t)offset : 0);
+    return FIRST_PULL_PASSES;
+}
+
+static bool is_known_from_elsewhere(const struct known_reader *member)
+{
+    return member->first_queues == 0 || (member->earlier_ms != 0 && member->subscribed_ms == 0);
 }
 
 bool reader_tracker_awaits_heartbeat(struct reader_tracker *reader_tracker, const struct pending *pull,
@@ -341,7 +424,7 @@ bool reader_tracker_awaits_heartbeat(struct reader_tracker *reader_tracker, cons
         (!pull->relayed_here && clients_id_of(f->clients, pull->handle.id)))
         return false;
     const struct known_reader *member = row->members;
-    while (member && (member->first_queues > 0 || reader_mark(member, queue_id) > 0))
+    while (member && (reader_mark(member, queue_id) > 0 || !is_known_from_elsewhere(member)))
         member = member->next;
     char address[CLIENT_ID_MAX + 1];
     clients_name(f->clients, pull, address);
@@ -363,8 +446,21 @@ struct batch {
     uint64_t marks[ENTRY_MARKS_MAX];
 };
 
+/* A follower tells the age of a new subscription, because its clock may differ from the leader's. */
+static void describe_start(const struct reader_tracker *t, const struct reader_id *id, bool is_leader,
+                           Ledgermq__Command__ReaderChange *change)
+{
+    uint64_t age_ms;
+    if (change->action != READER_SEEN || !start_tracker_find_age(t->starts, id, &age_ms))
+        return;
+    uint64_t wall_ms = clock_wall_ms();
+    change->time_ms = is_leader ? wall_ms - MIN(age_ms, wall_ms - 1) : age_ms;
+    if (is_leader && age_ms >= LATE_MS)
+        change->action = READER_EARLIER;
+}
+
 /* Describes the first notes of the queue, and borrows their names. */
-static void fill_batch(const struct reader_tracker *t, struct batch *b)
+static void fill_batch(const struct reader_tracker *t, bool is_leader, struct batch *b)
 {
     ledgermq__command__readers_change__init(&b->command);
     b->command.changes = b->list;
@@ -377,6 +473,7 @@ static void fill_batch(const struct reader_tracker *t, struct batch *b)
         b->list[b->command.n_changes++] = change;
         reader_tracker_describe(&n->id, n->action, change);
         change->time_ms = n->time_ms;
+        describe_start(t, &n->id, is_leader, change);
         change->marks = b->marks + mark_count;
         change->n_marks = n->place_count;
         for (uint32_t i = 0; i < n->place_count; i++)
@@ -400,6 +497,7 @@ static void on_proposed(void *arg, int err, const struct dl_entry *e, const stru
     struct reader_tracker *t = arg;
     (void)err, (void)e, (void)result;
     t->is_proposing = false;
+    start_tracker_check(t->starts);
     if (!t->f->stopped && t->is_urgent)
         timer_start(&t->soon, 0);
 }
@@ -420,7 +518,7 @@ static void send_batch(struct reader_tracker *t, dl_peer_t leader)
 {
     const struct front *f = t->f;
     struct batch *b = mem_new(1, sizeof *b);
-    fill_batch(t, b);
+    fill_batch(t, leader == f->self, b);
     t->is_proposing = leader == f->self;
     if (t->is_proposing)
         propose_command(f->proposals, CMD_READERS_CHANGE, &b->command.base, on_proposed, t);
@@ -452,6 +550,13 @@ static void flush(void *arg)
         flush_soon(t);
 }
 
+void reader_tracker_on_leader(struct reader_tracker *reader_tracker)
+{
+    start_tracker_repeat(reader_tracker->starts);
+    if (reader_tracker->is_urgent)
+        flush(reader_tracker);
+}
+
 void reader_tracker_before_delete(struct reader_tracker *reader_tracker)
 {
     while (!TAILQ_EMPTY(&reader_tracker->queue) && gate_can_write(reader_tracker->f->gate))
@@ -459,11 +564,12 @@ void reader_tracker_before_delete(struct reader_tracker *reader_tracker)
 }
 
 static void propose_one(struct reader_tracker *reader_tracker, const uint8_t *key, enum reader_action action,
-                        proposed_fn done, void *arg)
+                        uint64_t time_ms, proposed_fn done, void *arg)
 {
     struct reader_id id = reader_id_of_key(key); /* Its names end with a NUL. */
     Ledgermq__Command__ReaderChange change, *list = &change;
     reader_tracker_describe(&id, action, &change);
+    change.time_ms = time_ms;
     Ledgermq__Command__ReadersChange command = LEDGERMQ__COMMAND__READERS_CHANGE__INIT;
     command.changes = &list;
     command.n_changes = 1;
@@ -487,8 +593,29 @@ bool reader_tracker_introduce(struct reader_tracker *reader_tracker, const struc
         state_has_offsets(f->state, member->group, state_topic_by_uid(f->state, member->topic_uid)))
         return false;
     front_want_group(f, member->group, false);
-    propose_one(reader_tracker, key, is_member ? READER_INTRODUCED : READER_SEEN, done, arg);
+    propose_one(reader_tracker, key, is_member ? READER_INTRODUCED : READER_SEEN, 0, done, arg);
     return true;
+}
+
+bool reader_tracker_wants_start(const struct reader_tracker *reader_tracker, const struct reader_id *id)
+{
+    const struct front *f = reader_tracker->f;
+    if (!is_recording(f) || !reader_start_applies(f->state, id))
+        return false;
+    const struct topic *topic = state_topic_by_uid(f->state, id->topic_uid);
+    return state_reader(f->state, id) ||
+           ((id->client.len > 0 || !state_has_offsets(f->state, id->group, topic)) && may_record(f, id) &&
+            has_room(f, id));
+}
+
+void reader_tracker_change_start(struct reader_tracker *reader_tracker, const struct reader_id *id,
+                                 enum reader_action action, uint64_t time_ms, proposed_fn done, void *arg)
+{
+    uint8_t key[READER_KEY_MAX];
+    ENSURE(reader_key(id, key) > 0 && (action == READER_EARLIER || action == READER_SHARED));
+    if (action == READER_EARLIER)
+        front_want_group(reader_tracker->f, id->group, false);
+    propose_one(reader_tracker, key, action, time_ms, done, arg);
 }
 
 bool reader_tracker_introduce_claim(struct reader_tracker *reader_tracker, struct str group,
@@ -512,7 +639,7 @@ bool reader_tracker_introduce_claim(struct reader_tracker *reader_tracker, struc
     uint8_t key[READER_KEY_MAX];
     if (!is_recording(f) || state_level(f->state) < LEVEL_OWED || reader_key(&id, key) == 0)
         return false;
-    propose_one(reader_tracker, key, action, done, arg);
+    propose_one(reader_tracker, key, action, 0, done, arg);
     return true;
 }
 
@@ -544,7 +671,11 @@ bool reader_tracker_holds_pull(struct reader_tracker *reader_tracker, const stru
         gate_again(gate_keep(req));
         return true;
     }
-    propose_one(reader_tracker, key, READER_SEEN, on_first_pull_recorded, gate_keep(req));
+    /* An entry of this pull's own could overtake the one that says when its group subscribed. */
+    if (start_tracker_awaits(reader_tracker->starts, &id) &&
+        start_tracker_holds(reader_tracker->starts, req, &id))
+        return true;
+    propose_one(reader_tracker, key, READER_SEEN, clock_wall_ms(), on_first_pull_recorded, gate_keep(req));
     return true;
 }
 
@@ -559,15 +690,18 @@ void reader_tracker_receive(struct request *req)
         reply_code(&req->reply, RC_INVALID_PARAMETER, "the body is no list of readers");
         return;
     }
-    for (size_t i = 0; i < command->n_changes && is_recording(f) && gate_role(f->gate)->serving; i++) {
+    /* A leader that does not serve yet keeps the readers, since their requests are about to reach it. */
+    const struct gate_role *role = gate_role(f->gate);
+    for (size_t i = 0; i < command->n_changes && is_recording(f) && role->leader == f->self; i++) {
         const Ledgermq__Command__ReaderChange *c = command->changes[i];
-        if (c->action == READER_RETURNED)
+        if (c->action == READER_RETURNED && role->serving)
             claim_tracker_on_report(reader_tracker->claim_tracker, str_of(c->group), c->topic_uid);
         if (c->action != READER_SEEN)
             continue;
         front_want_group(f, str_of(c->group), false); /* Its heartbeats may reach only that follower. */
-        note_seen(reader_tracker, &(struct reader_id){c->topic_uid, str_of(c->light_queue), str_of(c->group),
-                                                      str_of(c->client)});
+        struct reader_id id = {c->topic_uid, str_of(c->light_queue), str_of(c->group), str_of(c->client)};
+        if (note_seen(reader_tracker, &id))
+            start_tracker_add(reader_tracker->starts, &id, c->time_ms);
     }
     ledgermq__command__readers_change__free_unpacked(command, NULL);
     reply_ok(&req->reply);
@@ -610,6 +744,9 @@ static void sweep_row(struct reader_tracker *t, const struct known_reader *r)
 {
     const struct front *f = t->f;
     uint64_t now_ms = reader_time_ms(t);
+    start_tracker_share(t->starts, r);
+    if (reader_tracker_is_redundant(f->state, r) && reader_start_is_needed(f->state, r))
+        return;
     /* A time in the future comes from a clock that was wrong, and would postpone the expiry. */
     if (r->seen_ms > now_ms || is_subscribed(f->state, &r->id) ||
         (is_paused(f->state, &r->id) && !reader_tracker_is_redundant(f->state, r))) {
@@ -705,6 +842,7 @@ static void on_tick(void *arg)
         state_walk_readers(f->state, &t->swept_rows);
         pieces_start(f->pieces, &t->sweep);
     }
+    start_tracker_repeat(t->starts);
     flush(t);
     timer_start(&t->tick, TICK_MS);
 }
@@ -719,6 +857,7 @@ struct reader_tracker *reader_tracker_new(const struct front *f, struct age_cloc
     t->clock = clock;
     t->agreement = agreement;
     t->claim_tracker = claim_tracker_new(f, clock, agreement, change_claim, t);
+    t->starts = start_tracker_new(f, note_again, t);
     TAILQ_INIT(&t->queue);
     t->sweep = (struct piecework){.next = sweep_piece, .drop = abandon_sweep, .arg = t};
     timer_init(&t->tick, f->loop, on_tick, t);
@@ -727,8 +866,14 @@ struct reader_tracker *reader_tracker_new(const struct front *f, struct age_cloc
     return t;
 }
 
+struct start_tracker *reader_tracker_starts(struct reader_tracker *reader_tracker)
+{
+    return reader_tracker->starts;
+}
+
 void reader_tracker_free(struct reader_tracker *t)
 {
+    start_tracker_free(t->starts);
     claim_tracker_free(t->claim_tracker);
     timer_release(&t->tick);
     timer_release(&t->soon);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "broker/cluster/catalogue/identity.h"
+#include "broker/cluster/catalogue/start_exchange.h"
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/consume/retired.h"
@@ -253,6 +254,11 @@ static bool write_broadcasters(struct answer *a)
 void handle_topic_groups(struct request *req)
 {
     const struct front *f = req->context;
+    if (remoting_has(req->cmd, FIELD_START_OF)) {
+        const struct report_handlers *handlers = req->user;
+        start_exchange_answer(handlers->start_exchange, req);
+        return;
+    }
     /* A stranger's topic of this name is another topic, and has none of our readers. */
     bool is_stranger = identity_is_stranger(f, remoting_str(req->cmd, FIELD_SENDER));
     struct str topic = is_stranger ? STR("") : remoting_str(req->cmd, "topic");
