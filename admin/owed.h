@@ -6,7 +6,7 @@
 #define ADMIN_OWED_H
 
 #include "admin/status.h"
-#include "common/protocol/holders.h"
+#include "common/model/holders.h"
 
 #define OWED_LEVEL 21 /* Below this feature level, retention deletes unread messages. */
 

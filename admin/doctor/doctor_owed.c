@@ -45,7 +45,7 @@ static void add_holder(const struct holder *holder, const struct doctor_place *a
     doctor_set_number(f, "n", holder->messages);
     set_size(f, "size", holder->bytes);
     char command[HOLDER_COMMAND_SIZE];
-    holder_format_command(holder->kind, holder->group, holder->topic, command);
+    holder_format_command(holder->kind, holder->group, holder->topic, str_of(at->broker), command);
     /* A command that is cut short could name another topic. The console shows longer ones. */
     bool fits = strlen(command) < DOCTOR_VALUE_MAX && command[0] != '\0';
     doctor_set_text(f, "command", fits ? str_of(command) : STR("mqadmin releaseReader"));

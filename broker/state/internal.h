@@ -269,6 +269,7 @@ struct state {
     struct half_group *half_groups;
     struct ranking half_ranking; /* of these groups */
     uint32_t half_count, halves_fresh_count;
+    uint64_t half_bytes;
     TAILQ_HEAD(half_list, half_rec) halves_fresh; /* oldest first */
     struct needed needed;
     struct outcomes outcomes;

@@ -86,7 +86,7 @@ static void put_archive(struct jw *w, const struct runtime_info *info)
     jw_end_array(w);
 }
 
-static void put_owed(struct jw *w, const struct runtime_info *info)
+static void put_owed(struct jw *w, const char *broker, const struct runtime_info *info)
 {
     put_whole(w, "owedBytes", figure_count(info->owed_bytes));
     put_whole(w, "owedLimitBytes", info->owed_limit_bytes > 0 ? (double)info->owed_limit_bytes : UNKNOWN);
@@ -104,7 +104,8 @@ static void put_owed(struct jw *w, const struct runtime_info *info)
         jw_put_str(w, "topic", holder.topic);
         jw_put_i64(w, "messages", holder.messages);
         jw_put_i64(w, "bytes", holder.bytes);
-        jw_put_cstr(w, "command", holder_format_command(holder.kind, holder.group, holder.topic, command));
+        jw_put_cstr(w, "command",
+                    holder_format_command(holder.kind, holder.group, holder.topic, str_of(broker), command));
         jw_end_object(w);
     }
     jw_end_array(w);
@@ -137,7 +138,7 @@ static void write_broker(struct jw *w, const struct broker *b)
     put_whole(w, "fullInMillis", h.full_in_ms);
     put_whole(w, "clients", figure_count(leader->log.clients));
     put_archive(w, &leader->info);
-    put_owed(w, &leader->info);
+    put_owed(w, b->name, &leader->info);
     jw_put_array(w, "replicas");
     for (uint32_t i = 0; i < h.count; i++)
         write_replica(w, &h.replicas[i]);

@@ -19,7 +19,7 @@ FULL_TIME = ('{{ with printf "max(ledgermq_owed_full_timestamp_seconds{cluster=%
 GIVE_UP = ('{{ if eq $labels.kind "policy" }}mqadmin topic alter \'{{ $labels.topic }}\' --retention TIME --discard'
            '{{ else if eq $labels.kind "operator" }}mqadmin releaseReader -t \'{{ $labels.topic }}\''
            '{{ else if ne $labels.kind "group" }}mqadmin releaseReader -g \'{{ $labels.group }}\' -t \'{{ $labels.topic }}\''
-           '{{ else }}mqadmin group reset \'{{ $labels.group }}\' --topic \'{{ $labels.topic }}\' --to end{{ end }}')
+           '{{ else }}mqadmin group reset \'{{ $labels.group }}\' --topic \'{{ $labels.topic }}\' --to end --broker \'{{ $labels.broker }}\'{{ end }}')
 
 
 @dataclass

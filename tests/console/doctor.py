@@ -68,7 +68,7 @@ def holders(root):
     client.call(brokers.OFFSET_PUT, {"consumerGroup": "billing", "topic": "Orders", "queueId": 0, "commitOffset": 0})
     for _ in range(340):
         client.put("Orders", b"x" * 60000)
-    command = "mqadmin group reset billing --topic Orders --to end"
+    command = "mqadmin group reset billing --topic Orders --to end --broker broker-s"
     with Browser(console.Console(root).start()) as page:
         for language, title, finding in (("en", "Sends stop at", "Consumer group billing"),
                                          ("zh", "拒绝发送的上限", "消费组 billing")):

@@ -104,7 +104,8 @@ static void leave_queue(struct builder *b, int err, const char *what)
     b->lease_count = 0;
     if (err == 0)
         return;
-    if (err == ERR_BUSY && b->by_priority) /* A smaller read of a lower priority might fit, and overtake. */
+    /* A lower priority would overtake a read that does not fit now, or whose messages have just been carried. */
+    if ((err == ERR_BUSY || err == ERR_NOT_FOUND) && b->by_priority)
         b->is_full = true;
     b->round.err = err;
     snprintf(b->round.what, sizeof b->round.what, "%s", what);

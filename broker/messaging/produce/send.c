@@ -364,6 +364,12 @@ static void send_one(struct send *s)
     bool half = is_half(&known, in->reconsume_times), waits = half || delay.due_ms > 0;
     if (s->topic->static_topic && !fits_static_topic(s, &known, waits))
         return;
+    if (half && !disk_space_takes_half(s->sending->disk_space)) {
+        (void)send_refuse(s, RC_SERVICE_NOT_AVAILABLE,
+                          "service not available now: undecided transactions take an eighth of the broker's "
+                          "disk. mqadmin txList shows the producers that have to decide them");
+        return;
+    }
     apply_priority(s, &known, waits);
     m->sys_flag |= send_dispatch_flag(s, &known);
     if ((m->sys_flag & SYS_DISPATCH) && !send_may_dispatch(s, &known, waits))

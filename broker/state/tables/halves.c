@@ -14,6 +14,8 @@
  * When a half is looked at next stands in the agenda, among the messages that are delivered later. Who proposes what,
  * and when: broker/protocols/remoting/handle_end.c and transactions.c. What was decided is remembered in outcomes.c.
  */
+#include "broker/state/tables/halves.h"
+
 #include "broker/state/internal.h"
 
 /* Producers that have undecided transactions. */
@@ -67,6 +69,7 @@ static struct half_rec *half_add(struct state *s, const struct half *h, struct s
     rec->group = g;
     ranking_up(&s->half_ranking, &g->halves);
     s->half_count++;
+    s->half_bytes += h->size;
     HASH_ADD(hh, *table_of(s, h->position), h.position, sizeof h->position, rec);
     bool fresh = timeline_add(&s->half_order, &(struct due){0, h->position, h->size, true, 0});
     ENSURE(fresh);
@@ -81,6 +84,7 @@ static void half_free(struct state *s, struct half_rec *rec)
     ENSURE(there);
     HASH_DELETE(hh, *table_of(s, rec->h.position), rec);
     s->half_count--;
+    s->half_bytes -= rec->h.size;
     ranking_down(&s->half_ranking, &g->halves);
     if (g->halves.count == 0) {
         HASH_DELETE(hh, s->half_groups, g);
@@ -435,6 +439,11 @@ uint32_t state_halves(const struct state *s, uint64_t from, const struct half **
 uint32_t state_half_count(const struct state *s)
 {
     return s->half_count;
+}
+
+uint64_t state_half_bytes(const struct state *s)
+{
+    return s->half_bytes;
 }
 
 uint32_t state_half_count_of(const struct state *s, struct str group)

@@ -18,8 +18,8 @@
 #include "common/protocol/attribute_names.h"
 #include "common/protocol/codes.h"
 
-/* Limits write amplification: each byte that clients write, or that is no longer owed, earns the credit to carry
- * this many bytes. Without credit, the log is deleted only up to the next owed message. */
+/* Limits write amplification: each byte of the log that nobody is owed earns the credit to carry this many
+ * bytes. Without credit, the log is deleted only up to the next owed message. */
 #define CREDIT_FACTOR 32u
 #define SURVEY_SHARE  10u /* Surveys without a deletion take at most one part in so many of the time. */
 
@@ -52,6 +52,7 @@ struct deleter {
         struct pressure pressure;
         int64_t credit;       /* Bytes that may still be carried. The last object may overdraw it. */
         dl_pos_t credited_to; /* The log's end at the last credit, less all carried bytes; 0 at first. */
+        bool has_had_lap;
     } led;
     struct reserve reserve;
     char refusal[REPORT_TEXT_MAX];
@@ -284,14 +285,19 @@ static void on_sorted(struct job *job)
         on_step_time(d);
 }
 
+/* Owed bytes are an estimate. So a disk that refuses all sends gets one lap of the log, whatever that says. */
 static void earn_credit(struct deleter *d, uint64_t owed_before)
 {
     struct leadership *led = &d->led;
     dl_pos_t end = state_place(d->f->state).end, others_end = end - MIN(end, carrier_written(d->carrier));
     uint64_t log_bytes = end - d->order.begin;
-    uint64_t earned = led->credited_to == 0 ? log_bytes
-                                            : others_end - MIN(others_end, led->credited_to) + owed_before -
-                                                  MIN(owed_before, led->pressure.owed_bytes);
+    uint64_t gained =
+        led->credited_to == 0 ? log_bytes : others_end - MIN(others_end, led->credited_to) + owed_before;
+    uint64_t earned = gained - MIN(gained, led->pressure.owed_bytes);
+    if (!led->has_had_lap && disk_space_headroom(d->parts.disk_space) == 0) {
+        led->has_had_lap = true;
+        earned = log_bytes;
+    }
     led->credit = MIN(led->credit + (int64_t)(CREDIT_FACTOR * earned), (int64_t)log_bytes);
     led->credited_to = MAX(others_end, 1);
 }
@@ -305,7 +311,7 @@ static void note_full(struct deleter *d)
         if (clients_group(d->f->clients, CLIENT_CONSUMER, str_of(owed->holders[i].reader.group)))
             running = &owed->holders[i];
     char holders[REPORT_TEXT_MAX];
-    report_name_largest(&owed->holders[0], owed->holder_count - 1, holders);
+    report_name_largest(d->f->settings->broker_name, &owed->holders[0], owed->holder_count - 1, holders);
     report_block(d->parts.report, BLOCK_UNREAD, holders);
     reserve_open(&d->reserve, d->f, d->parts.disk_space, running->reader.group, running->sum.progress);
 }
@@ -419,7 +425,7 @@ const char *deleter_refusal(struct deleter *d, struct str topic, const union add
     if (!is_held || reserve_admits(&d->reserve, d->f, sender, bytes))
         return NULL;
     if (p->is_full)
-        report_name_largest(&largest, 0, d->refusal);
+        report_name_largest(d->f->settings->broker_name, &largest, 0, d->refusal);
     return p->is_full ? d->refusal : d->parts.report->blocked_by;
 }
 

@@ -7,11 +7,14 @@
 
 #include "broker/state/archive/archive.h"
 #include "broker/state/state.h"
+#include "broker/state/tables/halves.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 
 #define LOOK_MS        1000u
 #define CARRY_SEGMENTS 2u /* One is written before one is freed, and objects have indexes. */
+#define HALVES_SHARE   8u /* Undecided transactions may take one part in so many of the disk. */
+#define AMPLE_SEGMENTS 4u /* With so much room for sends, carrying may take some of it. */
 #define MIB            ((uint64_t)1 << 20)
 
 struct disk_space_watch {
@@ -23,7 +26,8 @@ struct disk_space_watch {
     struct timer timer;
     /* There was room at this loop time. Asking the store for each message would take its lock. */
     uint64_t roomy_ms;
-    bool told; /* the log says that messages are refused */
+    uint64_t disk_bytes; /* the size of the disk at that time */
+    bool told;           /* the log says that messages are refused */
     char why[SETTINGS_DIR_MAX + 256];
 };
 
@@ -32,6 +36,18 @@ uint64_t disk_space_for_carrying(const struct disk_space_watch *w)
 {
     bool carries = state_level(w->state) >= LEVEL_OWED && !settings_archives(w->settings);
     return carries ? CARRY_SEGMENTS * (uint64_t)w->settings->segment_bytes : 0;
+}
+
+/* An undecided transaction is copied when it is decided, and may be moved at the same time. */
+uint64_t disk_space_for_copies(const struct disk_space_watch *w)
+{
+    return disk_space_for_carrying(w) +
+           (state_level(w->state) >= LEVEL_OWED ? 2 * state_half_bytes(w->state) : 0);
+}
+
+bool disk_space_takes_half(const struct disk_space_watch *w)
+{
+    return state_level(w->state) < LEVEL_OWED || state_half_bytes(w->state) <= w->disk_bytes / HALVES_SHARE;
 }
 
 uint64_t disk_space_used_percent(struct dl_store *store)
@@ -56,7 +72,7 @@ static uint64_t wanted(const struct disk_space_watch *w, const struct dl_space *
     uint64_t by_level = (space->used + space->available) / 100 * percent;
     uint64_t enough = (uint64_t)w->settings->disk_warning_free_bytes;
     uint64_t bytes = by_level < enough ? by_level : enough;
-    uint64_t needed = space->needed + disk_space_for_carrying(w);
+    uint64_t needed = space->needed + disk_space_for_copies(w);
     return MAX(bytes, needed) - MIN(copied_bytes(w, space), disk_space_for_carrying(w));
 }
 
@@ -79,7 +95,8 @@ bool disk_space_allows_carrying(const struct disk_space_watch *w, uint64_t bytes
     struct dl_space space;
     dl_store_space(w->store, &space);
     dl_pos_t kept = dl_store_segment_of(w->store, dl_store_first_at(w->store, state_log_begin(w->state)));
-    return kept <= space.look.begin_pos || disk_space_headroom(w) >= bytes ||
+    return kept <= space.look.begin_pos ||
+           disk_space_headroom(w) >= AMPLE_SEGMENTS * (uint64_t)w->settings->segment_bytes ||
            copied_bytes(w, &space) + bytes <= disk_space_for_carrying(w);
 }
 
@@ -88,6 +105,7 @@ static bool is_short_now(struct disk_space_watch *w, const char **why)
     struct dl_space space;
     dl_store_space(w->store, &space);
     uint64_t bytes = wanted(w, &space);
+    w->disk_bytes = space.used + space.available;
     if (space.room && space.available >= bytes)
         return false;
     snprintf(w->why, sizeof w->why, "%s has %llu MiB free, messages are taken from %llu MiB on",

@@ -32,6 +32,10 @@ uint64_t disk_space_headroom(const struct disk_space_watch *w);
 
 /* Returns how much of the disk's room is kept from sends, so that kept messages can be carried. */
 uint64_t disk_space_for_carrying(const struct disk_space_watch *w);
+/* The same with the room for deciding all undecided transactions. */
+uint64_t disk_space_for_copies(const struct disk_space_watch *w);
+/* Returns false while undecided transactions take an eighth of the disk. Call it after disk_space_is_short. */
+bool disk_space_takes_half(const struct disk_space_watch *w);
 /* Returns false if more copies would take the room of sends, and so should wait for deleted files to be removed. */
 bool disk_space_allows_carrying(const struct disk_space_watch *w, uint64_t bytes);
 uint64_t disk_space_used_percent(struct dl_store *store);

@@ -9,7 +9,7 @@
 #include "broker/state/light/light.h"
 #include "broker/storage/retention/expiry.h"
 #include "broker/storage/retention/unread_result.h"
-#include "common/protocol/holders.h"
+#include "common/model/holders.h"
 #include "dledger/archive/rows.h"
 
 #define OWED_HOLDERS_MAX 10u

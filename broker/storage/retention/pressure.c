@@ -5,6 +5,7 @@
 
 #include "broker/storage/retention/disk_space.h"
 #include "common/base/clock.h"
+#include "common/protocol/codes.h"
 
 #define SHORT_SHARE   16u
 #define GROWTH_MIN_MS 600000u   /* A shorter time says too little of the growth, */
@@ -92,6 +93,15 @@ void pressure_measure(struct pressure *p, const struct front *f, const struct di
     forecast(p, owed->expiry.clock_ms);
 }
 
+/* Dead letters and retries are never refused, so the topics that they come from are. */
+static bool feeds(const struct state *s, const struct topic *t, const struct holder *holder)
+{
+    struct str topic = str_of(holder->reader.topic);
+    if (str_starts(topic, DLQ_PREFIX))
+        return state_has_offsets(s, str_of(holder->reader.topic + strlen(DLQ_PREFIX)), t);
+    return str_starts(topic, RETRY_PREFIX) && state_has_offsets(s, str_of(holder->reader.group), t);
+}
+
 bool pressure_refuses(const struct pressure *p, const struct owed *owed, const struct topic *t,
                       struct holder *largest)
 {
@@ -102,6 +112,13 @@ bool pressure_refuses(const struct pressure *p, const struct owed *owed, const s
         memcpy(largest->reader.topic, t->name, t->name_len);
         ENSURE(str_copy(str_of(topic->largest.group), largest->reader.group, sizeof largest->reader.group));
         return true;
+    }
+    for (uint32_t i = 0; i < MIN(owed->holder_count, OWED_HOLDERS_MAX); i++) {
+        if (owed->holders[i].sum.bytes >= p->refused_bytes &&
+            feeds(owed->expiry.state, t, &owed->holders[i])) {
+            *largest = owed->holders[i];
+            return true;
+        }
     }
     *largest = owed->largest_plain;
     return archived && archived->is_light_parent && owed->plain_bytes >= p->refused_bytes;

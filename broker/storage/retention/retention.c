@@ -128,7 +128,7 @@ static dl_pos_t find_forced(const struct retention *r, const struct dl_store_vie
     uint64_t used = MIN(space.used, space.look.used);
     uint64_t limit = (space.used + space.available) * agreed(r, KEEP_DISK_PERCENT) / 100;
     /* On a small disk, the room for carrying would stop sends before that ratio is reached. */
-    uint64_t carrying = disk_space_for_carrying(r->disk_space), all = space.used + space.available;
+    uint64_t carrying = disk_space_for_copies(r->disk_space), all = space.used + space.available;
     if (carrying > 0 && agreed(r, KEEP_DISK_PERCENT) < (uint64_t)f->settings->disk_warning_percent)
         limit =
             MIN(limit, all - MIN(all, space.needed + carrying + (uint64_t)f->settings->segment_bytes / 2));

@@ -124,13 +124,14 @@ void report_name_holders(const struct unread_result *found, char text[REPORT_TEX
         snprintf(text + len, REPORT_TEXT_MAX - len, ", and %u more", found->holder_count - listed);
 }
 
-void report_name_largest(const struct holder *holder, uint32_t more, char text[REPORT_TEXT_MAX])
+void report_name_largest(const char *broker, const struct holder *holder, uint32_t more,
+                         char text[REPORT_TEXT_MAX])
 {
     const char *group = holder->reader.group, *topic = holder->reader.topic;
     char others[32] = "", command[HOLDER_COMMAND_SIZE];
     if (more > 0)
         snprintf(others, sizeof others, ", and %u more", more);
-    holder_format_command(holder->kind, str_of(group), str_of(topic), command);
+    holder_format_command(holder->kind, str_of(group), str_of(topic), str_of(broker), command);
     if (holder->kind == HOLDER_POLICY)
         snprintf(text, REPORT_TEXT_MAX, "the retention of topic %s%s. Shorten it with: %s", topic, others,
                  command);

@@ -52,7 +52,8 @@ void report_count_losses(struct retention_report *r, const struct unread_result 
 /* Writes "group g on topic T, topic U (no group), and 3 more". */
 void report_name_holders(const struct unread_result *found, char text[REPORT_TEXT_MAX]);
 /* Writes "group g on topic T, and 3 more", and then what an operator can do about that holder. */
-void report_name_largest(const struct holder *holder, uint32_t more, char text[REPORT_TEXT_MAX]);
+void report_name_largest(const char *broker, const struct holder *holder, uint32_t more,
+                         char text[REPORT_TEXT_MAX]);
 /* Notes what blocks retention now, and logs it. `by` names the readers or the replica, or is empty. */
 void report_block(struct retention_report *r, enum retention_block block, const char *by);
 

@@ -148,7 +148,7 @@ def thresholds(root):
 
 def owed_alert_names_holder_date_and_command(root):
     alert = next(a for a in make_rules.alerts() if a.name == "OwedFillsDisk")
-    commands = {("group", "billing", "Orders"): "group reset 'billing' --topic 'Orders' --to end",
+    commands = {("group", "billing", "Orders"): "group reset 'billing' --topic 'Orders' --to end --broker 'b'",
                 ("reader", "screens", "Prices"): "releaseReader -g 'screens' -t 'Prices'",
                 ("operator", "", "%DLQ%billing"): "releaseReader -t '%DLQ%billing'",
                 ("policy", "", "Audit"): "topic alter 'Audit' --retention TIME --discard"}

@@ -15,6 +15,7 @@ from owing import BODIES, bodies, commit, losses, read, send_all, subscribe
 from selection import long_case
 
 DISK_MIB, FULL = 48, 14
+END_TRANSACTION, PREPARED, COMMIT = 37, 4, 8
 BODY_BYTES = 100000
 LAP = DISK_MIB * (1 << 20) // BODY_BYTES
 EARLY = {"diskSpaceCleanForciblyRatio": 30}  # This leaves room for the second in which files are deleted.
@@ -100,6 +101,44 @@ def the_topic_that_fills_the_disk_is_refused(root):
         assert bodies(client, "Small") == [*BODIES, b"more"] and not losses(group)
 
 
+def dead_letters_that_fill_the_disk_stop_their_source(root):
+    with on_small_disk(root) as group:
+        client = group.client
+        subscribe(client, "billing", "Orders")
+        make_topic(client, "%DLQ%billing", queues=1)
+
+        def stops_the_source():
+            refused = refusal(client.put, "Orders", b"x")
+            commit(client, "billing", "Orders", bounds(client, "Orders")[1])
+            if not is_held(refused):
+                refusal(client.put, "%DLQ%billing", bytes(BODY_BYTES))
+            return is_held(refused) and refused.remark
+
+        for _ in range(LAP // 2):
+            assert not stops_the_source()
+        while not (remark := stops_the_source()):
+            assert bounds(client, "Orders")[1] < 100 * LAP, "the source is never refused"
+        assert "releaseReader -t %DLQ%billing" in remark
+        pass_through(client, 3)
+
+
+def undecided_transactions_leave_room_to_decide_them(root):
+    with on_small_disk(root) as group:
+        client = group.client
+        subscribe(client, "billing", "Orders")
+        half, sent = send_fields("Orders", TRAN_MSG="true", PGROUP="producers") | {"f": PREPARED}, []
+        while (refused := refusal(lambda: sent.append(client.call(SEND, half, bytes(BODY_BYTES))[0]))).code == 0:
+            assert len(sent) < LAP // 4
+        assert refused.code == FULL and "undecided transactions" in refused.remark and len(sent) > LAP // 10, refused
+        pass_through(client, 5)
+        subscribe(client, "audit", "Audit")
+        fill(client, "Audit")
+        for answer in sent:
+            client.call(END_TRANSACTION, {"producerGroup": "producers", "tranStateTableOffset": answer["queueOffset"],
+                                          "commitLogOffset": int(answer["msgId"][16:], 16), "commitOrRollback": COMMIT})
+        assert len(read(client, "Orders")) == len(sent)
+
+
 @long_case
 def other_topics_go_on_in_the_rest_of_the_disk(root):
     """Their messages lie behind all that is owed, so the whole log is carried to free them."""
@@ -140,7 +179,8 @@ def a_trial_group_gives_way(root):
         assert bounds(client, "Orders")[0] > 0 and losses(group)["experiment"] > 0
 
 
-TESTS = (a_stopped_group_stops_nobody, the_topic_that_fills_the_disk_is_refused, other_topics_go_on_in_the_rest_of_the_disk,
+TESTS = (a_stopped_group_stops_nobody, the_topic_that_fills_the_disk_is_refused, dead_letters_that_fill_the_disk_stop_their_source,
+         undecided_transactions_leave_room_to_decide_them, other_topics_go_on_in_the_rest_of_the_disk,
          a_holder_that_must_send_before_it_commits_can, a_trial_group_gives_way)
 
 if __name__ == "__main__":

@@ -164,7 +164,7 @@ static const struct {
     {OWED(511, 1024, 0) HOLDER("group,g,T,7,511"), ""},
     {OWED(512, 1024, 0) HOLDER("group,g,T,7,512"),
      "warning owedHigh n2 512 bytes 1.0 KiB;"
-     "warning heldByGroup n2 g T 7 512 bytes mqadmin group reset g --topic T --to end;"},
+     "warning heldByGroup n2 g T 7 512 bytes mqadmin group reset g --topic T --to end --broker b;"},
     {OWED(1, 1024, 1000604800000), ""}, /* in a week */
     {OWED(1, 1024, 1000604799999), "warning owedFillsDisk n2 1 bytes 1.0 KiB 2001-09-16 01:46 UTC;"},
     {OWED(0, 0, 0), ""},

@@ -1,5 +1,5 @@
 /* holders.c - names the kinds of holders, and writes their commands; see holders.h. */
-#include "common/protocol/holders.h"
+#include "common/model/holders.h"
 
 #include <ctype.h>
 
@@ -25,7 +25,7 @@ static void append_argument(struct bld *command, const char *before, struct str 
 }
 
 const char *holder_format_command(enum holder_kind kind, struct str group, struct str topic,
-                                  char text[HOLDER_COMMAND_SIZE])
+                                  struct str broker, char text[HOLDER_COMMAND_SIZE])
 {
     struct bld command = bld_of(SIZE_MAX);
     if (kind == HOLDER_POLICY) {
@@ -36,7 +36,7 @@ const char *holder_format_command(enum holder_kind kind, struct str group, struc
     } else if (kind == HOLDER_GROUP) {
         append_argument(&command, "mqadmin group reset ", group);
         append_argument(&command, " --topic ", topic);
-        bld_str(&command, STR(" --to end"));
+        append_argument(&command, " --to end --broker ", broker);
     } else { /* A reset would give it offsets, and so a claim that never expires. */
         append_argument(&command, "mqadmin releaseReader -g ", group);
         append_argument(&command, " -t ", topic);

@@ -2,8 +2,8 @@
  * holders.h - the kinds of those for whom retention keeps messages, and the command that gives each one's up.
  * Brokers name it when they refuse a send, and tools when they warn. deploy/prometheus/make_rules.py has it for alerts.
  */
-#ifndef COMMON_PROTOCOL_HOLDERS_H
-#define COMMON_PROTOCOL_HOLDERS_H
+#ifndef COMMON_MODEL_HOLDERS_H
+#define COMMON_MODEL_HOLDERS_H
 
 #include "common/base/buf.h"
 
@@ -21,8 +21,8 @@ enum holder_kind {
 /* Returns the word that runtime information, metrics and the console's API use. */
 const char *holder_kind_name(enum holder_kind kind);
 /* Writes the mqadmin command that gives the holder's messages up, quoted for a shell. Returns `text`, which is empty
- * if the command does not fit. */
+ * if the command does not fit. A reset leaves the backlog on other broker groups than `broker` alone. */
 const char *holder_format_command(enum holder_kind kind, struct str group, struct str topic,
-                                  char text[HOLDER_COMMAND_SIZE]);
+                                  struct str broker, char text[HOLDER_COMMAND_SIZE]);
 
 #endif
