@@ -2,6 +2,7 @@
 #define RIG_MODULES \
     MODULE_deliver, MODULE_send_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/transaction/elsewhere.h"
+#include "broker/messaging/transaction/hasten.h"
 #include "broker/messaging/transaction/transactions.h"
 #include "broker/state/internal.h"
 #include "tests/unit/broker/process/clocked_rig.h"
@@ -173,6 +174,19 @@ START_TEST(a_group_that_restarts_within_a_grown_pause_is_asked_at_once)
 }
 END_TEST
 
+START_TEST(a_group_that_returns_during_a_pass_gets_one_more_pass)
+{
+    join(1, "p");
+    join(2, "other");
+    uint64_t first = send_asked_half("p", 16), second = send_asked_half("other", 16);
+    hasten_group(rig.m.hasten, STR("p"));
+    hasten_group(rig.m.hasten, STR("other"));
+    skip_ms(SECOND_MS);
+    ck_assert(half_at(first)->checks == 17 && half_at(second)->checks == 17);
+    ck_assert(!rig_pieces_wait());
+}
+END_TEST
+
 START_TEST(at_a_groups_limit_its_oldest_with_15_checks_makes_room)
 {
     limits.halves_of_group = 4;
@@ -256,5 +270,6 @@ int main(void)
     tcase_add_test(tc, the_last_hundredth_of_a_limit_is_kept_free);
     tcase_add_loop_test(tc, at_a_limit_of_all_groups_the_oldest_of_any_makes_room, 0, 2);
     tcase_add_test(tc, one_that_is_committed_while_it_is_read_is_delivered_once);
+    tcase_add_test(tc, a_group_that_returns_during_a_pass_gets_one_more_pass);
     return rig_main(suite);
 }

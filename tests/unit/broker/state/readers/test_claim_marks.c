@@ -113,6 +113,18 @@ START_TEST(marks_go_with_their_topic_and_their_offsets)
 }
 END_TEST
 
+START_TEST(a_release_leaves_a_mark_only_where_a_claim_would_last)
+{
+    raise_level(LEVEL_OWED);
+    EXPECT(put_topic(RETRY_PREFIX "g", 1, 1) == 0 && put_topic("U", 1, 1) == 0);
+    uint32_t retries = rig_uid(&rig, RETRY_PREFIX "g"), unread = rig_uid(&rig, "U");
+    EXPECT(change(READER_RELEASE_TOPIC, retries, "g", 0) == 0 &&
+           change(READER_RELEASE_TOPIC, unread, "g", 0) == 0);
+    ck_assert_int_eq(kind_after_restart(retries, "g"), CLAIM_MARK_RELEASED);
+    ck_assert_int_eq(kind_after_restart(unread, "g"), NO_MARK);
+}
+END_TEST
+
 START_TEST(a_change_for_what_does_not_exist_is_ignored)
 {
     raise_level(LEVEL_OWED);
@@ -159,6 +171,7 @@ int main(void)
     tcase_add_loop_test(tc, marks_go_with_their_topic_and_their_offsets, 0, 3);
     tcase_add_test(tc, a_change_for_what_does_not_exist_is_ignored);
     tcase_add_test(tc, an_impossible_mark_is_damage);
+    tcase_add_test(tc, a_release_leaves_a_mark_only_where_a_claim_would_last);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }

@@ -67,6 +67,32 @@ START_TEST(marks_change_one_by_one_and_reach_the_checkpoint)
 }
 END_TEST
 
+/* The member has read in queue 0 only. A mark is 1 more than its offset. */
+START_TEST(a_reset_moves_the_marks_of_stopped_members_forward)
+{
+    entry_level(&e, LEVEL_OWED);
+    ck_assert_int_eq(apply(), 0);
+    change(READER_SEEN, id_of("", "g", "c"), (uint64_t[]){5}, 1);
+    Ledgermq__Command__OffsetReset queues[2], *list[] = {&queues[0], &queues[1]};
+    for (uint32_t id = 0; id < 2; id++) {
+        for (int i = 0; i < 6; i++)
+            ck_assert_int_eq(rig_send(&rig, "T", (int32_t)id, NULL, 1000)->code, 0);
+        ledgermq__command__offset_reset__init(&queues[id]);
+        queues[id].topic_uid = rig_uid(&rig, "T");
+        queues[id].queue_id = id;
+        queues[id].offset = 2;
+    }
+    Ledgermq__Command__OffsetsReset reset = LEDGERMQ__COMMAND__OFFSETS_RESET__INIT;
+    reset.group = "g";
+    reset.queues = list;
+    reset.n_queues = 2;
+    entry_pack(&e, CMD_OFFSETS_RESET, &reset);
+    ck_assert_int_eq(apply(), 0);
+    restart();
+    ck_assert(reader_mark(row("", "g", "c"), 0) == 5 && reader_mark(row("", "g", "c"), 1) == 3);
+}
+END_TEST
+
 START_TEST(a_group_goes_with_its_last_member)
 {
     see("", "g", "c");
@@ -137,6 +163,7 @@ int main(void)
     tcase_add_test(tc, rows_go_with_their_group_and_their_topic);
     tcase_add_test(tc, a_member_has_marks_for_1024_queues);
     tcase_add_test(tc, a_full_table_still_renews_its_rows);
+    tcase_add_test(tc, a_reset_moves_the_marks_of_stopped_members_forward);
     suite_add_tcase(suite, tc);
     return run_suite(suite);
 }

@@ -1,9 +1,14 @@
 /* test_carry.c - the steps by which a deletion keeps what is owed, and what may happen between them. */
 #define RIG_MODULES                                                                               \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
-        MODULE_retention
+        MODULE_retention, MODULE_log_reader
 #include "broker/state/archive/archive.h"
+#include "broker/state/light/light.h"
+#include "broker/storage/retention/claims.h"
+#include "broker/storage/retention/disk_space.h"
 #include "broker/storage/retention/retention.h"
+#include "common/protocol/lite.h"
+#include "dledger/archive/object.h"
 #include "tests/sim/world/stand_in.h"
 #include "tests/unit/broker/process/clocked_rig.h"
 
@@ -99,6 +104,56 @@ static uint64_t carried_count(const char *topic)
 static uint32_t object_count(void)
 {
     return state_archive(rig.f.state)->object_count;
+}
+
+/* Checks that the objects have exactly these offsets of the topic, each with the bytes that were stored first. */
+static void expect_carried(const char *topic, const char *offsets)
+{
+    const struct archive_series *series = state_archive_series(rig.f.state, SERIES_CARRIED);
+    struct rows runs = ROWS_OF(struct run_row), messages = ROWS_OF(struct message_row);
+    struct err err;
+    for (uint32_t i = 0; series && i < series->count; i++) {
+        const struct archive_object *o = series->objects[i];
+        ck_assert_uint_ge(o->serial, state_log_begin(rig.f.state));
+        ck_assert_int_eq(object_decode_carried(o, rig.log + o->serial, rig.log, &runs, &messages, &err), 0);
+    }
+    rows_sort(&messages);
+    char found[256] = "";
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < messages.count; i++) {
+        const struct message_row *m = rows_at(&messages, i);
+        if (archive_topic_uid(m->queue) != topic_named(topic)->uid)
+            continue;
+        ck_assert(memcmp(rig.log + m->at, rig.log + m->position, m->size) == 0);
+        size_t len = strlen(found);
+        snprintf(found + len, sizeof found - len, "%s%s", count++ > 0 ? " " : "", text(m->offset));
+    }
+    ck_assert_str_eq(found, offsets);
+    ck_assert_uint_eq(carried_count(topic), count);
+    rows_release(&runs);
+    rows_release(&messages);
+}
+
+/* Returns the value of the series, or 0 without one. The broker's own labels are "b". */
+static uint64_t metric(const char *series)
+{
+    struct bld page = bld_of(1 << 20);
+    retention_print_metrics(rig.m.retention, "b", &page);
+    bld_bytes(&page, "", 1);
+    const char *line = strstr((const char *)page.b->data, formatted("\n%s ", series));
+    uint64_t value = line ? strtoull(line + strlen(series) + 2, NULL, 10) : 0;
+    bld_drop(&page);
+    return value;
+}
+
+static uint64_t lost(const char *group, const char *topic)
+{
+    return metric(formatted("ledgermq_unread_deleted_total{b,topic=\"%s\",group=\"%s\"}", topic, group));
+}
+
+static uint64_t written(void)
+{
+    return metric("ledgermq_carried_bytes_total{b}");
 }
 
 START_TEST(only_what_the_slowest_group_has_not_read_is_carried)
@@ -237,6 +292,249 @@ START_TEST(a_deleted_topic_takes_its_objects_along)
 }
 END_TEST
 
+START_TEST(a_copy_has_the_bytes_of_its_original_after_each_rewrite)
+{
+    store_messages("T", 0, 4, "KEYS\1k\2");
+    commit("g", "T", 0, 1);
+    turn_log_over();
+    expect_carried("T", "1 2 3");
+    store_messages("T", 0, 2, "");
+    commit("g", "T", 0, 3);
+    turn_log_over();
+    expect_carried("T", "3 4 5");
+    ck_assert_uint_eq(lost("g", "T"), 0);
+    ck_assert_uint_eq(metric("ledgermq_carried_bytes{b}"), state_archive(rig.f.state)->carried_bytes);
+    ck_assert_uint_gt(metric("ledgermq_owed_bytes{b}"), 0);
+}
+END_TEST
+
+/* With _i = 1 the object can be read, but is damaged. */
+START_TEST(an_unreadable_object_keeps_the_log_only_while_it_is_owed)
+{
+    commit("g", "T", 0, 0);
+    store("T", 2, 100);
+    turn_log_over();
+    struct archive_object o = *state_first_carried(rig.f.state);
+    if (_i == 0)
+        rig.unreadable = o.serial;
+    else
+        memset(rig.log + o.serial, 0xff, o.size);
+    commit("g", "T", 0, 1);
+    begin_deletion(12);
+    finish_deletion();
+    ck_assert(state_log_begin(rig.f.state) <= o.serial && object_count() == 1 && first_offset("T") == 1);
+    commit("g", "T", 0, 2);
+    turn_log_over();
+    ck_assert_uint_eq(object_count(), 0);
+    expect_durable();
+}
+END_TEST
+
+/* ---- light queues ---- */
+
+/* The messages of P go in turn to the read queue and to another one, which nobody reads. */
+START_TEST(only_the_owed_rows_of_a_light_queue_are_carried)
+{
+    bool is_lite = _i == 0;
+    const char *read = is_lite ? "%LMQ%$P$a" : "%LMQ%a";
+    create_topic("P", 1, is_lite ? "+message.type=LITE" : "");
+    configure_group("g", is_lite ? "attributes:{\"+lite.bind.topic\":\"P\"}" : "consumeEnable:true");
+    for (int i = 0; i < 6; i++) {
+        const char *key = is_lite ? PROP_LITE_TOPIC "\1" : PROP_DISPATCH "\1%LMQ%";
+        succeeds(call(SEND_MESSAGE, SEND_FIELDS("P", "0", formatted("%s%c\2", key, "ab"[i % 2]))));
+    }
+    struct light_name name = {is_lite ? topic_named("P")->uid : 0, str_of(is_lite ? "a" : read)};
+    static const char *const carried[] = {"0 2 4", "2 4", "4", ""};
+    for (int offset = 0; offset < COUNT(carried); offset++) {
+        commit("g", read, 0, (uint64_t)offset);
+        turn_log_over();
+        expect_carried("P", carried[offset]);
+        ck_assert_uint_eq(lost("g", is_lite ? "P" : read), 0);
+        const struct light_queue *q = light_find(rig.f.state, name);
+        ck_assert_uint_eq(q ? light_held_from(q) : LIGHT_NOT_HELD,
+                          offset < 3 ? (uint64_t)offset : LIGHT_NOT_HELD);
+        expect_durable();
+    }
+}
+END_TEST
+
+/* ---- short disks ---- */
+
+/* From now on the disk has room for carrying only, so each round asks for more. */
+static void fill_disk(void)
+{
+    rig.space.available = disk_space_for_carrying(rig.m.disk_space);
+    rig.space.used = rig.space.look.used = 3 * rig.space.available;
+}
+
+/* The files go as soon as they may. */
+static void run_on_full_disk(int rounds)
+{
+    fill_disk();
+    for (int round = 0; round < rounds; round++) {
+        retention_now(rig.m.retention);
+        for (int quiet = 0; quiet < 4;) {
+            rig.space.look.begin_pos = state_log_begin(rig.f.state);
+            quiet = turn() || rig_commit() > 0 ? 0 : quiet + 1;
+        }
+    }
+}
+
+START_TEST(a_log_that_is_all_owed_is_copied_only_as_far_as_writes_pay_for_it)
+{
+    commit("g", "T", 0, 0);
+    store("T", 30, 70000);
+    uint64_t log_bytes = rig.log_len, object_bytes = SEGMENT_BYTES / 8;
+    run_on_full_disk(60);
+    uint64_t before = written();
+    ck_assert(before >= log_bytes && before <= log_bytes + log_bytes / 4);
+    run_on_full_disk(60);
+    ck_assert_uint_eq(written(), before);
+    if (_i == 0)
+        store("Filler", 1, 10000);
+    else
+        commit("g", "T", 0, 1);
+    uint64_t earned = MIN(32 * (_i == 0 ? 10000 : 70000), log_bytes);
+    run_on_full_disk(60);
+    ck_assert_uint_ge(written() - before, earned - object_bytes);
+    ck_assert_uint_le(written() - before, earned + earned / 4 + object_bytes);
+    ck_assert_uint_eq(first_offset("T"), (uint64_t)_i);
+}
+END_TEST
+
+START_TEST(a_store_without_room_spends_half_a_segment_for_each_file)
+{
+    commit("g", "T", 0, 0);
+    store("T", 14, 70000);
+    dl_pos_t end = begin_deletion(30);
+    rig.space.room = false;
+    for (uint64_t files = 1; files <= 2; files++) {
+        rig.settings.log_max_bytes = 1;
+        retention_now(rig.m.retention);
+        finish_deletion();
+        ck_assert_uint_ge(written(), files * SEGMENT_BYTES / 2);
+        ck_assert_uint_le(written(), files * (SEGMENT_BYTES / 2 + SEGMENT_BYTES / 8));
+        rig.space.look.begin_pos = state_log_begin(rig.f.state);
+    }
+    ck_assert(state_log_begin(rig.f.state) < end && first_offset("T") == 0);
+}
+END_TEST
+
+/* The group is created by its first pull, and has then been absent for readerExpiryMs. */
+static void leave_trial_group(const char *group)
+{
+    rig.settings.reader_expiry_ms = 32 * SECOND_MS;
+    pull(group, "T", 0, 0);
+    commit(group, "T", 0, 0);
+    pass_ms(2 * MINUTE_MS);
+    ck_assert_int_eq(claim_of(&rig.f, str_of(group), topic_named("T")), CLAIM_TRIAL);
+}
+
+static const char *refusal_of(const char *topic)
+{
+    return retention_holders(rig.m.retention, str_of(topic), &(union addr){.v4.sin_family = AF_INET}, 100);
+}
+
+START_TEST(a_trial_group_loses_its_backlog_only_to_a_full_disk)
+{
+    leave_trial_group("x");
+    store("T", 30, 70000);
+    commit("g", "T", 0, 28);
+    if (_i == 0)
+        turn_log_over();
+    else
+        run_on_full_disk(5);
+    ck_assert(!refusal_of("T"));
+    ck_assert(_i == 0 ? carried_count("T") == 30 : first_offset("T") > 0);
+    ck_assert_uint_eq(lost("x", "T"), first_offset("T"));
+    ck_assert_uint_eq(lost("g", "T"), 0);
+}
+END_TEST
+
+START_TEST(a_refusal_names_the_command_that_moves_its_holder)
+{
+    if (_i == 0) {
+        commit("g", "T", 0, 0);
+    } else {
+        pull("g", "T", 0, 0);
+        configure_group("g", "consumeEnable:true");
+    }
+    store("T", 30, 70000);
+    fill_disk();
+    retention_now(rig.m.retention);
+    run_until_proposed(CMD_TOPICS_TRIM);
+    const char *refusal = refusal_of("T");
+    ck_assert(refusal && strstr(refusal, "group g on topic T"));
+    ck_assert_msg(strstr(refusal, _i == 0 ? "group reset" : "release"), "%s", refusal);
+    ck_assert(!refusal_of("Filler") && !refusal_of(RETRY_PREFIX "g"));
+    finish_deletion();
+}
+END_TEST
+
+/* ---- other holders ---- */
+
+START_TEST(what_waits_for_an_operator_is_carried_without_a_reader)
+{
+    const char *topic = _i == 0 ? DLQ_PREFIX "g" : TOPIC_GIVEN_UP;
+    if (_i == 0)
+        create_topic(topic, 1, "");
+    store(topic, 2, 100);
+    store("T", 2, 100);
+    turn_log_over();
+    expect_carried(topic, "0 1");
+    expect_carried("T", "");
+}
+END_TEST
+
+/* The trim of the carried topic must not keep the survey of losses from the others. */
+START_TEST(losses_are_counted_in_a_deletion_that_also_carries)
+{
+    create_topic("Unread", 1, "");
+    commit("g", "T", 0, 0);
+    store("T", 2, 100);
+    store("Unread", 3, 100);
+    turn_log_over();
+    expect_carried("T", "0 1");
+    ck_assert(lost("", "Unread") == 3 && lost("g", "T") == 0);
+}
+END_TEST
+
+/* ---- the size of a step ---- */
+
+/* Each object lies behind other entries. A cut before each of them would double the entries. */
+START_TEST(several_objects_are_rewritten_between_two_cuts)
+{
+    commit("g", "T", 0, 0);
+    store("T", 12, 70000);
+    run_until_deleted(begin_deletion(20));
+    dl_pos_t end = begin_deletion(20);
+    uint32_t objects = object_count(), cuts = 0;
+    for (int quiet = 0; quiet < 4;) {
+        cuts += rig.pending_count > 0 && rig.pending[0].kind == CMD_LOG_FORGET;
+        quiet = rig_commit() > 0 || turn() ? 0 : quiet + 1;
+    }
+    ck_assert(state_log_begin(rig.f.state) >= end && objects == 12 && carried_count("T") == 12);
+    ck_assert_uint_ge(cuts, objects / 4); /* Copies of a quarter of a segment make a cut due. */
+    ck_assert_uint_le(cuts, objects / 2);
+}
+END_TEST
+
+START_TEST(an_index_that_cannot_be_read_keeps_the_log)
+{
+    store_messages("T", 0, 2 * ROWS_PER_BLOCK, "");
+    commit("g", "T", 0, 1);
+    evict_index();
+    struct checkpoint readable = rig.checkpoint;
+    set_index(INDEX_FAILS);
+    dl_pos_t end = begin_deletion(12);
+    finish_deletion();
+    ck_assert(state_log_begin(rig.f.state) < end && first_offset("T") <= 1);
+    rig.checkpoint = readable;
+    turn_log_over();
+    ck_assert_uint_eq(carried_count("T"), 2 * ROWS_PER_BLOCK - 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("carry");
@@ -249,5 +547,16 @@ int main(void)
     tcase_add_loop_test(tc, another_leadership_goes_on_after_any_step, 0, 3);
     tcase_add_loop_test(tc, a_message_that_cannot_be_read_keeps_the_log, 0, 2);
     tcase_add_test(tc, a_deleted_topic_takes_its_objects_along);
+    tcase_add_test(tc, a_copy_has_the_bytes_of_its_original_after_each_rewrite);
+    tcase_add_loop_test(tc, an_unreadable_object_keeps_the_log_only_while_it_is_owed, 0, 2);
+    tcase_add_loop_test(tc, only_the_owed_rows_of_a_light_queue_are_carried, 0, 2);
+    tcase_add_loop_test(tc, a_log_that_is_all_owed_is_copied_only_as_far_as_writes_pay_for_it, 0, 2);
+    tcase_add_test(tc, a_store_without_room_spends_half_a_segment_for_each_file);
+    tcase_add_loop_test(tc, a_trial_group_loses_its_backlog_only_to_a_full_disk, 0, 2);
+    tcase_add_loop_test(tc, a_refusal_names_the_command_that_moves_its_holder, 0, 2);
+    tcase_add_loop_test(tc, what_waits_for_an_operator_is_carried_without_a_reader, 0, 2);
+    tcase_add_test(tc, losses_are_counted_in_a_deletion_that_also_carries);
+    tcase_add_test(tc, several_objects_are_rewritten_between_two_cuts);
+    tcase_add_test(tc, an_index_that_cannot_be_read_keeps_the_log);
     return rig_main(suite);
 }

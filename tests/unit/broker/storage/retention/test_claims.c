@@ -542,6 +542,25 @@ START_TEST(another_broker_group_learns_the_claims)
 }
 END_TEST
 
+static bool introduce(const char *group, bool is_owed)
+{
+    bool proposes = reader_tracker_introduce_claim(rig.m.reader_tracker, str_of(group), topic_named("T"),
+                                                   is_owed, rig_stored, NULL);
+    rig_settle();
+    return proposes;
+}
+
+START_TEST(a_group_is_owed_here_if_any_broker_group_says_so)
+{
+    ck_assert(!introduce("x", true) && introduce("x", false) && !introduce("x", false));
+    ck_assert(!introduce("g", false));
+    expect_reason("g", "T", "subscribed");
+    expect_reason("x", "T", "inherited");
+    ck_assert(introduce("x", true));
+    expect_reason("x", "T", "subscribed");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("claims");
@@ -569,6 +588,7 @@ int main(void)
     tcase_add_loop_test(tc, a_lite_group_with_offsets_is_released_as_a_whole, 0, 2);
     tcase_add_test(tc, the_list_tells_each_claim);
     tcase_add_loop_test(tc, another_broker_group_learns_the_claims, 0, 2);
+    tcase_add_test(tc, a_group_is_owed_here_if_any_broker_group_says_so);
     tc = clocked_case(suite, begin_before_upgrade);
     tcase_add_test(tc, the_upgrade_marks_absent_groups_that_are_behind_once);
     tcase_add_test(tc, a_return_while_the_mark_is_under_way_removes_it_at_once);
