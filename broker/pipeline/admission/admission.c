@@ -445,6 +445,32 @@ bool admission_may_check(const struct front *f, const struct client_handle *prod
                                   &(struct need){RESOURCE_TOPIC, topic, ACTION_PUB, true});
 }
 
+struct members_check {
+    struct admission *a;
+    struct need need;
+    bool is_met;
+};
+
+static void check_member(void *arg, const struct client *member, const struct client_handle *handle,
+                         const union addr *address)
+{
+    struct members_check *check = arg;
+    (void)member;
+    const struct guest *g = find_guest(check->a, handle->id);
+    check->is_met &= g && judge_allows_user(check->a->judge, str_of(g->user), address, &check->need);
+}
+
+bool admission_group_may_read(const struct front *f, struct str group, struct str topic)
+{
+    if (!f->admission || !f->admission->enforces)
+        return true;
+    const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, group);
+    struct members_check check = {f->admission, {RESOURCE_TOPIC, topic, ACTION_SUB, true}, members != NULL};
+    if (members)
+        clients_each_link(members, check_member, &check);
+    return check.is_met;
+}
+
 const char *admission_user_of(const struct admission *a, uint64_t handle_id)
 {
     if (!a || !a->enforces)

@@ -53,6 +53,9 @@ bool admission_allows(struct admission *a, const struct request *req, const stru
 /* Returns true if this producer is connected and may get a check-back about `topic`. That holds the message, and any
  * user can join any producer group, so it must be allowed to send to the topic. */
 bool admission_may_check(const struct front *f, const struct client_handle *producer, struct str topic);
+/* Returns true if access control does not keep this consumer group from `topic`. If rules are enforced, the group needs
+ * members here, and all must be allowed to read the topic: one whose heartbeats are refused is no member. */
+bool admission_group_may_read(const struct front *f, struct str group, struct str topic);
 /* Returns the user who has signed the last heartbeat on this connection, or "" if it has closed. Returns NULL if the
  * connection needs no user, because rules are not enforced or its address is trusted. */
 const char *admission_user_of(const struct admission *a, uint64_t handle_id);

@@ -3,6 +3,7 @@
 
 #include <sys/param.h>
 
+#include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
@@ -170,7 +171,8 @@ static bool could_have_read(const struct front *f, struct str group, const struc
 {
     const struct group *g = state_group(f->state, group);
     return g && g->consume_enable && ((uint32_t)f->settings->broker_permission & t->perm & PERM_READ) &&
-           !state_banned(f->state, group, t) && !state_drain_of(f->state, group, t->uid);
+           !state_banned(f->state, group, t) && !state_drain_of(f->state, group, t->uid) &&
+           admission_group_may_read(f, group, str_of(t->name));
 }
 
 /* A topic's own retention also deletes past the offsets of active groups, so no group counts as behind there. */

@@ -183,6 +183,47 @@ START_TEST(time_in_which_the_group_could_not_read_does_not_count)
 }
 END_TEST
 
+static void grant(const char *resource, const char *actions)
+{
+    sign_as("admin");
+    succeeds(ask_with_body(
+        AUTH_UPDATE_ACL,
+        formatted("{subject:\"User:ann\",policies:[{policyType:\"Custom\",entries:[{resource:\"%s\","
+                  "actions:[\"%s\"],decision:\"Allow\"}]}]}",
+                  resource, actions),
+        "subject", "User:ann"));
+    sign_as("ann");
+}
+
+/* A remoting consumer's heartbeats name the topic, so they are refused. A gRPC consumer's need not, so it stays a
+ * member. */
+START_TEST(time_in_which_access_is_denied_does_not_count)
+{
+    require_users();
+    rig.settings.authorization = true;
+    admission_free(rig.f.admission);
+    rig.f.admission = admission_new(&rig.f, rig.m.freshness, rig.m.audit, rig.m.slots, rig.m.more_accounts);
+    admission_guard(&rig.f, rig.m.audit, rig.m.dispatch);
+    admission_on_open(rig.f.admission, (struct client_handle){rig.client_ops, NULL, rig.conn_id},
+                      &(union addr){.v4.sin_family = AF_INET});
+    grant("Group:g", "Sub");
+    grant("Topic:U", "Sub");
+    grant("Topic:T", "Pub");
+    run_on(_i ? BY_HEARTBEAT : BY_COMMIT, "U", 2 * EXPIRY_MS);
+    expect_reason("g", "T", "subscribed");
+    grant("Topic:T", "Sub");
+    run_on(BY_HEARTBEAT, "U", EXPIRY_MS);
+    expect_reason("g", "T", "subscribed");
+    run_on(BY_HEARTBEAT, "U", SLACK_MS);
+    expect_reason("g", "T", "left");
+    grant("Topic:T", "Pub");
+    ck_assert_int_eq(call(PULL_MESSAGE, "consumerGroup", "g", "topic", "T", "queueId", "0"),
+                     RC_NO_PERMISSION);
+    pass_ms(SLACK_MS);
+    expect_reason("g", "T", "left");
+}
+END_TEST
+
 START_TEST(a_stalled_leader_does_not_count_its_stall)
 {
     run_on(BY_PULL, "U", 4 * ROUND_MS);
@@ -570,6 +611,7 @@ int main(void)
     tcase_add_loop_test(tc, a_group_leaves_a_topic_after_the_expiry_and_may_return, 0, USES);
     tcase_add_loop_test(tc, each_use_begins_the_time_again, 0, USES);
     tcase_add_loop_test(tc, time_in_which_the_group_could_not_read_does_not_count, 0, EXCUSES);
+    tcase_add_loop_test(tc, time_in_which_access_is_denied_does_not_count, 0, 2);
     tcase_add_test(tc, a_stalled_leader_does_not_count_its_stall);
     tcase_add_test(tc, a_follower_reports_a_use_only_if_a_mark_is_in_the_way);
     tcase_add_test(tc, a_return_that_was_lost_is_proposed_again);
