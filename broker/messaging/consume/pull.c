@@ -15,6 +15,7 @@
 #include "broker/messaging/consume/precedence.h"
 #include "broker/messaging/consume/rewind.h"
 #include "broker/messaging/consume/suggest.h"
+#include "broker/messaging/consume/unmatched.h"
 #include "broker/messaging/stats/flows.h"
 #include "broker/messaging/stats/pulls.h"
 #include "broker/messaging/stats/recent.h"
@@ -71,6 +72,12 @@ struct pull {
 
 static void run(struct pull *p);
 
+static bool is_same_topic(const struct pull *p)
+{
+    const struct topic *t = state_topic(p->f->state, p->topic);
+    return t && t->uid == p->topic_uid;
+}
+
 /* ---- for operators ---- */
 
 static struct group_queue queue_of(const struct pull *p)
@@ -110,8 +117,12 @@ static void note_crop(const struct pull *p, const struct crop *crop)
         crop->count > 0 ? (struct str){(const char *)crop->body->data, crop->body->len} : STR("");
     recent_on_pull(p->pulling->recent, queue_of(p), client, (uint64_t)p->offset, crop->next, given,
                    clock_wall_ms());
-    if (p->filter && p->is_shared)
-        passed_over_note(p->pulling->group_progress, queue_of(p), (uint64_t)p->offset, crop);
+    if (!p->filter || !p->is_shared)
+        return;
+    passed_over_note(p->pulling->group_progress, queue_of(p), (uint64_t)p->offset, crop);
+    if (p->prefetches && !p->request->on_follower && is_same_topic(p))
+        unmatched_note(p->pulling, &(struct offset_name){p->group, p->topic, p->queue_id},
+                       (uint64_t)p->offset, crop);
 }
 
 /* ---- answers ---- */
@@ -289,12 +300,6 @@ static void wait_for_capacity(struct pull *p, const char *what)
 }
 
 /* ---- messages ---- */
-
-static bool is_same_topic(const struct pull *p)
-{
-    const struct topic *t = state_topic(p->f->state, p->topic);
-    return t && t->uid == p->topic_uid;
-}
 
 /* The filter has dropped all before p->offset. That may have taken some turns, in which the pull was not held and has
  * missed what would have woken it: new messages, the end of its time, a new leader. */

@@ -18,6 +18,7 @@ struct row {
     struct lag_trend trend;
     struct failure_series failures;
     struct passed_over passed_over;
+    struct unmatched unmatched;
     uint64_t expected;         /* See pulls_expect; valid while is_expected is set. */
     uint64_t awaited_until_ms; /* only in the row of queue 0 */
     bool is_expected;
@@ -172,6 +173,17 @@ const struct passed_over *pulls_passed_over(const struct pulls *p, struct group_
 struct passed_over *pulls_on_passed_over(struct pulls *p, struct group_queue q)
 {
     return &use(p, q)->passed_over;
+}
+
+const struct unmatched *pulls_unmatched(const struct pulls *p, struct group_queue q)
+{
+    const struct row *row = find(p, q);
+    return row ? &row->unmatched : NULL;
+}
+
+struct unmatched *pulls_on_unmatched(struct pulls *p, struct group_queue q)
+{
+    return &use(p, q)->unmatched;
 }
 
 void pulls_on_awaited(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms)

@@ -11,7 +11,7 @@
 
 #include "common/protocol/diagnosis.h"
 
-#define PULLS_MAX 100000u /* of about 300 bytes each */
+#define PULLS_MAX 100000u /* of about 370 bytes each */
 
 struct pulls;
 
@@ -40,6 +40,15 @@ struct passed_over {
     uint64_t first_store_ms, last_ms;
 };
 
+/* See broker/messaging/consume/unmatched.h. */
+struct unmatched {
+    uint64_t from, to;             /* No message from..to-1 matches the group's filter. */
+    uint64_t matched_end;          /* The message before it may have been delivered. */
+    uint64_t edition, term, reset; /* The stretch holds for this filter, term and reset. */
+    uint64_t due_ms;               /* From then on a pull may commit again. */
+    bool is_loading;
+};
+
 struct pulls *pulls_new(void);
 void pulls_free(struct pulls *p);
 
@@ -48,6 +57,8 @@ struct last_pull pulls_last(const struct pulls *p, struct group_queue q);
 const struct failure_series *pulls_failures(const struct pulls *p, struct group_queue q);
 /* The same for the messages that were passed over. */
 const struct passed_over *pulls_passed_over(const struct pulls *p, struct group_queue q);
+/* The same for the stretch without a match. */
+const struct unmatched *pulls_unmatched(const struct pulls *p, struct group_queue q);
 /* Calls `fn` for each group and topic for which a producer's spool has waited within the last seconds. */
 void pulls_each_awaited(const struct pulls *p, uint64_t now_ms, void (*fn)(void *arg, struct group_queue q),
                         void *arg);
@@ -69,8 +80,9 @@ bool pulls_is_expected(const struct pulls *p, struct group_queue q, const char *
 struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t now_ms);
 /* A delivery has failed. The queue's newest series is lent for the caller to change. */
 struct failure_series *pulls_on_failure(struct pulls *p, struct group_queue q);
-/* Lends the queue's record for the caller to change. */
+/* These lend the queue's record for the caller to change. */
 struct passed_over *pulls_on_passed_over(struct pulls *p, struct group_queue q);
+struct unmatched *pulls_on_unmatched(struct pulls *p, struct group_queue q);
 /* A producer's spool waits until the group has consumed a backlog of the topic. */
 void pulls_on_awaited(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms);
 

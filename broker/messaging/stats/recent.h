@@ -1,6 +1,6 @@
 /*
  * recent.h - what this replica has done lately and the log does not say: which messages it gave to whom, and when the
- * entries that it proposed were committed. For telling the life of a message (handle_life.c), and nothing else.
+ * entries that it proposed were committed. handle_life.c tells the life of a message by it; unmatched.c also asks.
  *
  * Two rings in memory. A row stands for a range of offsets or entries, not for a message, and the newest row takes the
  * place of the oldest. Times are the wall clock's. Loop thread.

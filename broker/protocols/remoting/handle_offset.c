@@ -10,6 +10,7 @@
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/pull.h"
 #include "broker/messaging/consume/rewind.h"
+#include "broker/messaging/consume/unmatched.h"
 #include "broker/messaging/consume/young.h"
 #include "broker/messaging/lite/lite.h"
 #include "broker/pipeline/clients/clients.h"
@@ -394,6 +395,7 @@ void handle_offset_update(struct request *req)
                      is_current ? remoting_str(req->cmd, FIELD_FINISHED) : STR(""));
         if (remoting_bool_or(req->cmd, "onlyForward", false))
             offset = only_forward(handlers, &q, group, offset);
+        offset = (int64_t)unmatched_skip(handlers->pulling, &name, (uint64_t)offset);
         bool waits = !req->reply.oneway;
         struct pending *p = waits ? gate_keep(req) : NULL;
         int rc = gather_commit(handlers->gather, group, q.topic, (uint32_t)q.queue_id, (uint64_t)offset,
