@@ -198,14 +198,13 @@ record()
     } >"$durations"
 }
 
-# A version manager's python3 is a script that takes ten times as long to start as the system's Python.
-# The system's is preferred if it is as new as Debian 12's.
+# A version manager's python3 is a script that takes ten times as long to start as the interpreter that it chooses.
 avoid_python_wrapper()
 {
     [ "$(head -c 2 "$(command -v python3)" 2>/dev/null)" = '#!' ] || return 0
-    /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || return 0
-    links=$(cd "$B" && pwd)/system-python
-    mkdir -p "$links" && ln -sf /usr/bin/python3 "$links/python3" && PATH=$links:$PATH
+    interpreter=$(python3 -c 'import sys; print(sys.executable)') || return 0
+    links=$(cd "$B" && pwd)/interpreter
+    mkdir -p "$links" && ln -sf "$interpreter" "$links/python3" && PATH=$links:$PATH
 }
 
 all()
