@@ -3,7 +3,7 @@
 #   make                       build/release: libraries in lib/, programs in bin/, tests in tests/
 #   make FLAVOUR=asan          the same under build/asan (also: tsan, fuzz, coverage)
 #   make B=/elsewhere          the same somewhere else, e.g. for two builds of one tree at a time
-#   make CC=clang V=1          another compiler; show the command lines
+#   make CC=clang-22 V=1       another compiler; show the command lines
 #   make -j1 CCACHE=           one job instead of one for each processor; no ccache, although it is installed
 #   make WERROR=1              warnings are errors, as with CI=true
 #   make check-unit ROOM=common     build and run the unit tests of one room, and nothing else
@@ -127,13 +127,13 @@ $(error FLAVOUR is one of release, asan, tsan, fuzz, coverage; not "$(FLAVOUR)")
 endif
 # libFuzzer and source-based coverage come with clang only.
 ifneq ($(filter fuzz coverage,$(FLAVOUR)),)
-CC := clang
+CC := clang-22
 endif
 
 ALL_CPPFLAGS := -I. -I$(B)/gen -D_GNU_SOURCE -DLEDGERMQ_VERSION='"$(PACKAGE_VERSION)"' \
   $(sort $(EVENT_CFLAGS) $(PROTOBUF_C_CFLAGS) $(LMDB_CFLAGS) $(ZLIB_CFLAGS) $(LZ4_CFLAGS) \
   $(ZSTD_CFLAGS) $(CRYPT_CFLAGS) $(OPENSSL_CFLAGS) $(YAML_CFLAGS) $(NGHTTP2_CFLAGS)) $(CPPFLAGS)
-ALL_CFLAGS   := -std=c11 -pthread $(strip $(WARNINGS) $(PLATFORM_CFLAGS)) -fno-omit-frame-pointer -fstack-protector-strong \
+ALL_CFLAGS   := -std=c23 -pthread $(strip $(WARNINGS) $(PLATFORM_CFLAGS)) -fno-omit-frame-pointer -fstack-protector-strong \
   $(CFLAGS) $(flavour_$(FLAVOUR))
 ALL_LDFLAGS  := -pthread -Wl,--as-needed $(flavour_$(FLAVOUR)) $(link_$(FLAVOUR)) $(LDFLAGS)
 
@@ -419,7 +419,7 @@ check-lint: packages all ## formatting, direction of dependencies, links, and ot
 	@$(RUN) $(lint); $(total)
 
 # Not a part of `make check`, which needs nothing but Debian's packages: four of these tools come from PyPI and npm.
-lint: export LINT_CFLAGS = -std=c11 $(ALL_CPPFLAGS) -Iclient
+lint: export LINT_CFLAGS = -std=c23 $(ALL_CPPFLAGS) -Iclient
 lint: packages $(PROTO_HEADERS) ## clang-tidy, ruff, shellcheck, eslint, go vet, mypy and tsc on new files, all or FILES=
 	@$(if $(FILES),,tests/lint/linters/test_run.py && )tests/lint/linters/run.py $(FILES)
 
@@ -633,7 +633,7 @@ distclean: ## remove all flavours and the configuration
 	rm -rf build autom4te.cache config.mk config.log config.status configure configure~
 
 help: ## this list
-	@echo 'Goals (FLAVOUR=release|asan|tsan|fuzz|coverage, B=build directory, CC=gcc|clang, V=1 to see commands):'
+	@echo 'Goals (FLAVOUR=release|asan|tsan|fuzz|coverage, B=build directory, CC=gcc|clang-22, V=1 to see commands):'
 	@sed -n 's/^\([a-z0-9-]*\):[^#]*## \(.*\)/  \1\t\2/p' $(filter-out %.d,$(MAKEFILE_LIST)) | sort | expand -t 21
 
 endif # of several goals

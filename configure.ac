@@ -7,6 +7,8 @@ AC_CONFIG_FILES([config.mk])
 
 dnl The Makefile adds its own warnings and hardening; CFLAGS is left for the person who builds.
 : ${CFLAGS="-O2 -g -pipe"}
+dnl Without a choice of the user's, a new enough compiler is preferred to the system's older one.
+AS_IF([test -z "$CC" && test "$cross_compiling" = no], [CC=`"$srcdir/deploy/make/compiler.sh"`])
 AC_PROG_CC([gcc clang cc])
 AC_LANG([C])
 AC_CHECK_TOOL([AR], [ar], [no])
@@ -31,8 +33,8 @@ AC_DEFUN([IF_TRUE], [
 dnl Replicas on different architectures must compute the same from the same bytes.
 AC_SUBST([PLATFORM_CFLAGS], [""])
 IF_TRUE([whether char is unsigned], [], [defined __CHAR_UNSIGNED__], [PLATFORM_CFLAGS=-fsigned-char])
-dnl The source is kept free of warnings from GCC 12 on. The false ones of an older GCC must not stop a build.
-IF_TRUE([whether GCC is older than 12], [], [!defined __clang__ && __GNUC__ < 12], [PLATFORM_CFLAGS="$PLATFORM_CFLAGS -Wno-error"])
+IF_TRUE([for GCC 16 or clang 22], [], [__GNUC__ >= 16 || __clang_major__ >= 22], [],
+  [MISSING([GCC >= 16 or clang >= 22, for C23 (say CC=)])])
 
 IF_TRUE([for glibc 2.28 or musl], [#include <stdio.h>
 #include <sys/syscall.h>], [defined SYS_statx && (!defined __GLIBC__ || __GLIBC_MINOR__ >= 28)], [],

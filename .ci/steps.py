@@ -155,9 +155,9 @@ def table(scope: Scope) -> list[Step]:
              needs="deps"),
         Step("docs", IDLE, "make docs", needs="deps", locks="docs", packages="docs"),
         # The warnings of clang do not depend on optimization.
-        Step("clang-changed", IDLE, "make CC=clang B=build/clang CFLAGS=-O0 SINCE=HEAD~100 changed-objects",
+        Step("clang-changed", IDLE, "make CC=clang-22 B=build/clang CFLAGS=-O0 SINCE=HEAD~100 changed-objects",
              needs="deps", part_of="clang"),
-        Step("clang", IDLE, "make CC=clang B=build/clang CFLAGS=-O0 tests", needs="deps", turns=[6]),
+        Step("clang", IDLE, "make CC=clang-22 B=build/clang CFLAGS=-O0 tests", needs="deps", turns=[6]),
         # These are the seeds that the steps check and long leave out. One hang guard covers them all.
         Step("sim", IDLE,
              "TEST_TIME_FACTOR=10 make RESULTS=build/release/sim-results SEED=151 SIM_CHECK_COUNT=850 check-sim",

@@ -18,6 +18,7 @@ set -eu
 
 # group  package  how to see that it is there: command / pkg-config module / header / file / module of Debian's Python / a function below
 table='
+build    clang-22               has compiler
 build    gcc                    cmd gcc
 build    libc6-dev              hdr stdio.h
 build    binutils               cmd ar
@@ -43,8 +44,8 @@ build    libcurl4-openssl-dev   pc  libcurl
 build    help2man               cmd help2man
 build    openssl                cmd openssl
 build    libjs-dygraphs         file /usr/share/javascript/dygraphs/dygraph.min.js
-check    clang                  cmd clang
-check    libclang-rt-dev        has libfuzzer
+check    clang-22               cmd clang-22
+check    libclang-rt-22-dev     has libfuzzer
 check    clang-format-19        cmd clang-format-19
 check    python3                cmd python3
 check    curl                   cmd curl
@@ -60,9 +61,9 @@ check    libsqlite3-dev         hdr sqlite3.h
 check    g++                    cmd g++
 check    python3-yaml           py  yaml
 check    ca-certificates        file /etc/ssl/certs/ca-certificates.crt
-mutate   python3-clang-19       py  clang.cindex
+mutate   python3-clang-22       py  clang.cindex
 mutate   bubblewrap             cmd bwrap
-mutate   llvm                   cmd llvm-cov
+mutate   llvm-22                cmd llvm-cov-22
 docs     mkdocs                 cmd mkdocs
 docs     python3-pymdownx       py  pymdownx
 abi      abigail-tools          cmd abidiff
@@ -140,11 +141,16 @@ bare     slirp4netns            cmd slirp4netns
 # Tools for the administrator live in directories that a user's PATH may lack.
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 
+has_compiler()
+{
+    [ -n "${CC:-}" ] || [ -n "$("$(dirname "$0")/make/compiler.sh")" ]
+}
+
 has_libfuzzer()
 {
     echo 'int LLVMFuzzerTestOneInput(const char *d, unsigned long n); int LLVMFuzzerTestOneInput(const char *d,
           unsigned long n) { return d && n ? 0 : 0; }' |
-        clang -fsanitize=fuzzer,address -x c -o /dev/null - 2>/dev/null
+        clang-22 -fsanitize=fuzzer,address -x c -o /dev/null - 2>/dev/null
 }
 
 has_venv()

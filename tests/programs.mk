@@ -108,7 +108,7 @@ BENCHES := $(patsubst bench/%.c,$(B)/bin/%,$(wildcard bench/*.c))
 $(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir $t).o,tools client $(BROKER_ROOMS))))
 
 $(B)/bin/small_map.so: bench/preload/small_map.c $(B)/flags
-	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c11 $(ALL_CPPFLAGS) $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
+	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c23 $(ALL_CPPFLAGS) $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
 
 # Only bench-peers builds these, because one needs librdkafka.
 PEER_PROGRAMS := $(addprefix $(B)/bin/,barelog natsload kafkaload)

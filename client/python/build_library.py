@@ -74,7 +74,7 @@ def build(top: Path, version: str, directory: Path) -> Path:
     """Compiles the sources below `top` in `directory`, and returns the path of the shared library."""
     check_dependencies()
     compiler = [*words("CC", "cc"), "-pthread"]
-    flags = ["-std=c11", "-fPIC", "-ffunction-sections", "-fstack-protector-strong", "-D_GNU_SOURCE", f"-I{top}"]
+    flags = ["-std=c23", "-fPIC", "-ffunction-sections", "-fstack-protector-strong", "-D_GNU_SOURCE", f"-I{top}"]
     flags += [f'-DLEDGERMQ_VERSION="{version}"', "-fsigned-char", *words("CPPFLAGS"), *words("CFLAGS", "-O2")]
     # With this analysis, GCC 14.2 drops stores to a buffer that is read only through a struct passed by value.
     flags += accepted("-fno-ipa-modref")

@@ -7,7 +7,7 @@ $(B)/bin/cutfs: $(wildcard tests/chaos/cutfs/*.[ch]) $(call archives,common)
 	  $(CC) $(ALL_CPPFLAGS) $(ALL_CFLAGS) $(ALL_LDFLAGS) -o $@ $(filter-out %.h,$^) $$(pkg-config --libs fuse3); fi
 
 $(B)/bin/stepped_clock.so: tests/chaos/power/stepped_clock.c $(B)/flags
-	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c11 -D_GNU_SOURCE $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
+	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c23 -D_GNU_SOURCE $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
 
 POWER_PROGRAMS := $(B)/bin/cutfs $(B)/bin/stepped_clock.so
 chaos: $(if $(LOAD),,$(POWER_PROGRAMS))

@@ -18,9 +18,9 @@ def export(build, programs, sources):
     merged, profiles = build / "merged.profdata", sorted(build.glob("profiles/*.profraw"))
     if not profiles:
         sys.exit(f"no test has left counters in {build}/profiles")
-    subprocess.run(["llvm-profdata", "merge", "-sparse", "-o", merged, *profiles], check=True)
+    subprocess.run(["llvm-profdata-22", "merge", "-sparse", "-o", merged, *profiles], check=True)
     objects = [programs[0], *(f"-object={program}" for program in programs[1:])]
-    done = subprocess.run(["llvm-cov", "export", "-skip-expansions", "-skip-functions", f"-instr-profile={merged}", *objects,
+    done = subprocess.run(["llvm-cov-22", "export", "-skip-expansions", "-skip-functions", f"-instr-profile={merged}", *objects,
                            *sources], stdout=subprocess.PIPE, check=True)
     return [record for record in json.loads(done.stdout)["data"][0]["files"] if record["filename"].endswith(".c")]
 

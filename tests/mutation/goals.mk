@@ -11,7 +11,7 @@ chosen = $(filter $(or $(TESTS),%),$1)
 mutate: packages ## do the tests notice MUTANTS=200 small changes of FILES=, or of the lines changed SINCE= a commit?
 	+@$(MAKE) --no-print-directory B=$(B)-mutate CFLAGS='-O1 -g0' mutate-here
 
-mutate-here: export MUTATE_CFLAGS = -std=c11 -w $(ALL_CPPFLAGS) -Iclient
+mutate-here: export MUTATE_CFLAGS = -std=c23 -w $(ALL_CPPFLAGS) -Iclient
 mutate-here: $(PROTO_HEADERS)
 	+@/usr/bin/python3 -B tests/mutation/run.py --files $(FILES) $(SINCE:%=--since %) $(ONLY:%=--only %) --seed $(SEED) \
 	  --count $(MUTANTS) --minutes $(MINUTES) --stages $(STAGES) --sim $(SIM) --sim-seeds 150 \

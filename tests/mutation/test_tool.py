@@ -62,9 +62,9 @@ def build(root):
     os.chdir(root)
     Path("program.c").write_text(PROGRAM)
     Path("rows.def").write_text("text[0] = sum + 1;\n")  # What a function includes has no mutants.
-    found = mutants.find("program.c", ["-std=c11"])
+    found = mutants.find("program.c", ["-std=c23"])
     Path("mutated.c").write_bytes(mutants.build_in("program.c", {mutant: number for number, mutant in enumerate(found)}))
-    subprocess.run(["cc", "-std=c11", "-D_GNU_SOURCE", "-w", f"-I{TOP}", "-o", "program", "mutated.c"], check=True)
+    subprocess.run(["cc", "-std=c23", "-D_GNU_SOURCE", "-w", f"-I{TOP}", "-o", "program", "mutated.c"], check=True)
     return [mutant.name.split(": ", 1)[1] for mutant in found]
 
 
@@ -127,7 +127,7 @@ def an_earlier_sample_leaves_no_mutant_in_the_build(root):
     os.utime("program.c", (100, 100))
     with mock.patch.dict(os.environ, B="b", MAKEFLAGS=""):
         tool = runpy.run_path(f"{TOP}/tests/mutation/run.py")
-        for sample in (mutants.find("program.c", ["-std=c11"]), []):
+        for sample in (mutants.find("program.c", ["-std=c23"]), []):
             tool["write_sources"](sample)
             tool["build"](["library"])
             assert ("MUTANT" in Path("library").read_text()) == bool(sample)

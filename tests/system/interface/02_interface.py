@@ -41,7 +41,7 @@ def nothing_is_gone(root):
 def source_of_both_releases(root):
     """Each form of a batch compiles without a warning in both languages, and the consumer keeps the order."""
     address, running = linked.broker(root), []
-    for compiler in ("gcc", "clang", "g++", "clang++"):
+    for compiler in ("gcc", "clang-22", "g++", "clang++-22"):
         for form in ("-DCONST", "-DWRITABLE"):
             name = f"program{len(running)}"
             program = linked.compile_program("first_release.c", f"{root}/{name}", INCLUDE, TODAY.library, form, compiler=compiler)

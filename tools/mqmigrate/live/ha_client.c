@@ -95,7 +95,7 @@ void ha_client_close(struct ha_client *c)
     free(c);
 }
 
-static int unreachable(const struct ha_client *c, const char *reason, struct err *err)
+static int fail_to_reach(const struct ha_client *c, const char *reason, struct err *err)
 {
     return err_set(err, ERR_CLOSED, "cannot replicate from port %u (haListenPort) of %s: %s", c->port,
                    c->master->host, reason);
@@ -175,14 +175,14 @@ static int dial(struct ha_client *c, struct err *err)
 {
     union addr address;
     if (resolve_now(c->master->host, c->port, &address) != 0)
-        return unreachable(c, "the host name is unknown", err);
+        return fail_to_reach(c, "the host name is unknown", err);
     struct timeval timeout = {.tv_sec = CONNECT_S};
     int on = 1;
     c->fd = socket(address.any.sa_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (c->fd < 0 || setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof timeout) != 0 ||
         setsockopt(c->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0 ||
         connect(c->fd, &address.any, addr_len(&address)) != 0)
-        return unreachable(c, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno), err);
+        return fail_to_reach(c, strerror(errno == EINPROGRESS ? ETIMEDOUT : errno), err);
     if (c->is_controller) {
         uint8_t handshake[16];
         put_be32(handshake, HA_HANDSHAKE);
@@ -218,7 +218,7 @@ static int check_idle(struct ha_client *c, struct err *err)
 {
     uint64_t now_ms = clock_mono_ms();
     if (now_ms - c->heard_ms > c->silence_max_ms)
-        return unreachable(c, "the master sends no heartbeats", err);
+        return fail_to_reach(c, "the master sends no heartbeats", err);
     if (now_ms - c->checked_ms < IDLE_CHECK_MS)
         return 0;
     c->checked_ms = now_ms;
@@ -244,7 +244,7 @@ static int receive(struct ha_client *c, uint32_t wait_ms, struct err *err)
         return rc != 0 ? rc : ERR_AGAIN;
     }
     if (!c->stream.is_flowing)
-        return unreachable(c, len < 0 ? strerror(errno) : "the master has closed the connection", err);
+        return fail_to_reach(c, len < 0 ? strerror(errno) : "the master has closed the connection", err);
     disconnect(c);
     return ERR_AGAIN;
 }
