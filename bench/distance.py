@@ -22,9 +22,11 @@ def sites() -> None:
     report.figure("the standby's lag, p99", got["lag"], "s", most=1)
     for key, name in RATES.items():
         report.figure(name, [rate / 1e6 for rate in got[key]], "MB/s")
-    possible = list(map(min, got["bare"], got["full"]))
-    report.figure("following, against stream or full rate", list(map(truediv, got["followed"], possible)), "", least=0.8)
-    report.figure("a compressed backlog, against the stream", list(map(truediv, got["compressed"], got["bare"])), "", least=0.8)
+    possible = list(map(min, got["bare"], got["full"], strict=True))
+    followed = list(map(truediv, got["followed"], possible, strict=True))
+    compressed = list(map(truediv, got["compressed"], got["bare"], strict=True))
+    report.figure("following, against stream or full rate", followed, "", least=0.8)
+    report.figure("a compressed backlog, against the stream", compressed, "", least=0.8)
     report.figure("a lone send in one zone", got["local"], "ms")
     report.figure("a round trip between zones", got["trip"], "ms")
     limits = [trip + 1.2 * local for trip, local in zip(got["trip"], got["local"], strict=True)]

@@ -49,7 +49,7 @@ class Trial:
         replica = self.group.replicas[number]
         replica.process = replica.spawn(under=self.cgroups[number].prefix())
 
-    def mqperf(self, arguments: str) -> "subprocess.Popen[bytes]":
+    def mqperf(self, arguments: str) -> subprocess.Popen[bytes]:
         addresses = ",".join(f"127.0.0.1:{replica.port}" for replica in self.group.replicas)
         command = [f"{os.environ['BIN']}/mqperf", *arguments.split(), "--brokers", addresses, "--json", "--quiet"]
         process = subprocess.Popen([*command, "--timeout", "60000"], stdout=subprocess.PIPE)
@@ -95,7 +95,7 @@ class Trial:
         self.start(follower)
         self.watch(seconds * 5 / 6 - outage_s)
 
-    def launch(self, reading_backlog: bool, seconds: int, number: int = 0) -> "dict[str, subprocess.Popen[bytes]]":
+    def launch(self, reading_backlog: bool, seconds: int, number: int = 0) -> dict[str, subprocess.Popen[bytes]]:
         return {name: self.mqperf(f"{arguments.format(round=number)} -d {seconds}")
                 for name, arguments in LOADS.items() if ("{round}" in arguments) == reading_backlog}
 

@@ -4,7 +4,7 @@ import os
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parents[1]
@@ -16,7 +16,6 @@ MIB, GIB = 1 << 20, 1 << 30
 MIN_SECONDS = 2  # Costs are counted from the end of a run's first second.
 
 Row = dict[str, Any]
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -192,7 +191,7 @@ def read_plan(env: Mapping[str, str]) -> Plan:
                 read_number(env, "WARM_SECONDS", 60, 0, 600), kills, before and os.path.abspath(before), env.get("EXTRA", ""))
 
 
-def rotated(items: list[T], repetition: int, repetitions: int) -> list[T]:
+def rotated[T](items: list[T], repetition: int, repetitions: int) -> list[T]:
     """Spreads the starting points evenly, and reverses every other repetition so that predecessors change too."""
     first = repetition * len(items) // repetitions
     rest = items[first:] + items[:first]

@@ -4,8 +4,6 @@ The project's Makefile is not used here: it needs the broker's build tools too, 
 CC, CPPFLAGS, CFLAGS and LDFLAGS are honoured.
 """
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

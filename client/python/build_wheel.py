@@ -14,6 +14,7 @@ import sys
 import sysconfig
 import tarfile
 import tempfile
+import tomllib
 import zipfile
 from pathlib import Path
 
@@ -24,12 +25,12 @@ SDIST_SOURCES = "c"  # the folder of an sdist that stands for the top of the sou
 IN_SDIST = os.path.isdir(os.path.join(HERE, SDIST_SOURCES))
 TOP = os.path.join(HERE, SDIST_SOURCES) if IN_SDIST else os.path.dirname(os.path.dirname(HERE))
 METADATA = """\
-Metadata-Version: 2.1
-Name: ledgermq
+Metadata-Version: 2.4
+Name: {name}
 Version: {version}
-Summary: Client for LedgerMQ and RocketMQ brokers
-License: Apache-2.0
-Requires-Python: >=3.9
+Summary: {description}
+License-Expression: {license}
+Requires-Python: {requires-python}
 Description-Content-Type: text/markdown
 
 """
@@ -68,7 +69,8 @@ def package_files() -> dict[str, bytes]:
 
 
 def metadata(version: str) -> bytes:
-    return METADATA.format(version=version).encode() + read(HERE, "README.md")
+    project = tomllib.loads(read(HERE, "pyproject.toml").decode())["project"]
+    return METADATA.format(version=version, **project).encode() + read(HERE, project["readme"])
 
 
 def files(version, tag):
@@ -102,8 +104,8 @@ def build_sdist(sdist_directory: str, config_settings: object = None) -> str:
 
 def build_wheel(wheel_directory, config_settings=None, metadata_directory=None):
     version = package_version()
-    # The library is the machine's, but of no version of Python: ctypes loads it.
-    tag = "py3-none-" + re.sub(r"[-.]", "_", os.environ.get("LEDGERMQ_PLATFORM") or sysconfig.get_platform())
+    # The library is the machine's, but ctypes loads it: the wheel suits Python 3.15 and all later ones.
+    tag = "py315-none-" + re.sub(r"[-.]", "_", os.environ.get("LEDGERMQ_PLATFORM") or sysconfig.get_platform())
     name, record = f"ledgermq-{version}-{tag}.whl", f"ledgermq-{version}.dist-info/RECORD"
     lines, content = [], list(files(version, tag))
     os.makedirs(wheel_directory, exist_ok=True)

@@ -1,7 +1,7 @@
 """What the scripts for mqconsole's notifyCommand share: its JSON as text, and the call of a chat's webhook.
 
 Settings come from the environment, where `ps` does not show them. NOTIFY_LANGUAGE is zh or en; unset: both.
-They run on Python 3.6, which RHEL 8 has."""
+They need Python 3.15 or later."""
 
 import base64
 import hmac
@@ -81,8 +81,7 @@ UNITS = {"diskHigh": (1, " %"), "intakeDropped": (1, " %"), "diskSlow": (1, " ms
 
 
 def setting(name):
-    # Without a locale, as under systemd, Python 3.6 would read the environment as ASCII.
-    return os.environb.get(name.encode(), b"").decode(errors="replace") or sys.exit(f"{sys.argv[0]}: {name} is not set")
+    return os.environ.get(name) or sys.exit(f"{sys.argv[0]}: {name} is not set")
 
 
 def word(key):

@@ -135,7 +135,7 @@ def settings(build):
 def library(build):
     """Functions count if they are both declared and exported. A field is recorded with its position."""
     header = build.tree / "client/ledgermq.h"
-    text = output("cc", "-E", "-P", "-dD", "-DLEDGERMQ_PLAIN_DECLARATIONS", header)
+    text = output("cc", "-std=c23", "-E", "-P", "-dD", "-DLEDGERMQ_PLAIN_DECLARATIONS", header)
     exported = set(re.findall(r" T (lmq_\w+)", output("nm", "-D", "--defined-only", build.library)))
     yield from (f"function {name}" for name in exported & set(re.findall(r"\b(lmq_\w+)\(", text)))
     yield from (f"constant {name} {value}" for name, value in re.findall(r"^#define (LMQ_\w+) (.+)", text, re.M))
@@ -156,7 +156,8 @@ def python(build):
     if not package.exists():
         return []
     script = pathlib.Path(__file__).with_name("python_names.py")
-    return output(sys.executable, "-B", script, PYTHONPATH=str(package), LEDGERMQ_LIBRARY=str(build.library)).splitlines()
+    # Not sys.executable: this module runs on Debian's Python, which is too old for the package.
+    return output("python3", "-B", script, PYTHONPATH=str(package), LEDGERMQ_LIBRARY=str(build.library)).splitlines()
 
 
 def deployment(build):

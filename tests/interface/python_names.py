@@ -22,7 +22,7 @@ def describe(name, thing):
     yield name
     if inspect.isfunction(thing):
         yield from parameters(name, thing)
-    elif isinstance(thing, enum.EnumMeta):
+    elif isinstance(thing, enum.EnumType):
         yield from (f"{name}.{member.name} {member.value!r}" for member in thing)
     elif inspect.isclass(thing):
         attributes = re.findall(r"self\.(\w+)(?:: .*)?(?: =|,) ", inspect.getsource(thing))

@@ -49,7 +49,7 @@ def arrows(units):
         """Several programs may define one name; of those that its user links, the nearest is meant."""
         linked = {layer[user].group, *layer[user].allowed}
         return max(homes.get(name) or [user],
-                   key=lambda u: (layer[u].group in linked, len(os.path.commonprefix([u, user]))))
+                   key=lambda u: (layer[u].group in linked, len(os.path.commonpath([u, user]))))
 
     knows = {u: {} for u in units}
     for u in units:

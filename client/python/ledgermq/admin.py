@@ -1,7 +1,5 @@
 """What an operator asks a cluster and tells it, as plain lists and dicts. The requests are those of mqadmin."""
 
-from __future__ import annotations
-
 import ctypes
 import json
 import struct

@@ -1,12 +1,11 @@
 """Client: the connection of a program to a cluster, and everything it does with messages."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import os
 import time
-from typing import Any, Iterable, Iterator, Mapping, NamedTuple
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any, NamedTuple
 
 from . import replies, transactions
 from .admin import Admin

@@ -1,11 +1,9 @@
 """A member of a consumer group that fetches its messages."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import time
-from typing import Iterable, Iterator
+from collections.abc import Iterable, Iterator
 
 from .errors import Error, Status
 from .handle import Handle

@@ -1,7 +1,5 @@
 """What goes wrong, as the library says it: status, the broker's answer code, and words."""
 
-from __future__ import annotations
-
 import enum
 
 

@@ -7,12 +7,11 @@ It is freed by close(), or when nobody knows it any more, or at the end of the p
 (the producers and consumers of a client) goes first.
 """
 
-from __future__ import annotations
-
 import ctypes
 import threading
 import weakref
-from typing import Any, Callable
+from collections.abc import Callable
+from typing import Any
 
 from .errors import Error, Status
 from .library import call

@@ -5,11 +5,10 @@
 Such keys become the texts that another broker would send: "0", '{"queueId": 1, "topic": "T"}'.
 """
 
-from __future__ import annotations
-
 import json
 import re
-from typing import Any, Iterator
+from collections.abc import Iterator
+from typing import Any
 
 TOKEN = re.compile(r'\s*([{}\[\]:,]|"(?:[^"\\]|\\.)*"|[^\s{}\[\]:,"]+)')
 

@@ -4,12 +4,9 @@ What is declared here is a copy of ledgermq.h: tests/system/client/33_python.py 
 package uses it.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
-from ctypes import POINTER, Structure, c_bool, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint32, c_uint64
-from ctypes import c_void_p
+from ctypes import POINTER, Structure, c_bool, c_char, c_char_p, c_int, c_int32, c_int64, c_size_t, c_uint32, c_uint64, c_void_p
 from typing import Any
 
 from .errors import Error

@@ -1,19 +1,16 @@
 """Messages: how a program's are handed to the library, and what a received one looks like."""
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import dataclasses
 import math
-from datetime import datetime, timezone
-from typing import TYPE_CHECKING, Iterator, Mapping, NamedTuple
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+from typing import NamedTuple
 
 from .errors import Error, Status
 from .library import as_bytes, as_text, from_text, lib, lmq_queue
-
-if TYPE_CHECKING:
-    from .consumer import Consumer
+lazy from .consumer import Consumer
 
 DURABILITIES = ("", "strict", "majority", "async")  # by lmq_durability
 
@@ -106,9 +103,9 @@ def _properties(pointer: int | None) -> Iterator[tuple[str, str]]:
 def as_time(ms: int) -> datetime:
     """Clocks of others may say anything."""
     try:
-        return datetime.fromtimestamp(ms / 1000, timezone.utc)
+        return datetime.fromtimestamp(ms / 1000, UTC)
     except (OverflowError, ValueError, OSError):
-        return datetime.fromtimestamp(0, timezone.utc)
+        return datetime.fromtimestamp(0, UTC)
 
 
 def _put(pointer: int, function: str, what: str, *values: object) -> None:

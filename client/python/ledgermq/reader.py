@@ -1,7 +1,5 @@
 """Reads queues by offset and finds messages by key, without a consumer group: nothing is acknowledged, nobody else misses anything."""
 
-from __future__ import annotations
-
 import ctypes
 from datetime import datetime
 from typing import Any

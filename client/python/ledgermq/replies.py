@@ -3,8 +3,6 @@
 A request uses the library's asynchronous call and waits in Python, so that Ctrl-C and close() end the wait at once.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import itertools

@@ -1,9 +1,8 @@
 """Any request of RocketMQ's protocol, and its answer."""
 
-from __future__ import annotations
-
 import ctypes
-from typing import Any, Mapping
+from collections.abc import Mapping
+from typing import Any
 
 from . import json_of_java
 from .errors import Error, Status

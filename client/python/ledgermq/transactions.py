@@ -5,15 +5,14 @@ waits for the decision on another. It cannot simply call Python on the first: an
 line of such a callback, as Ctrl-C does, makes ctypes answer with a random number, and that would be the decision.
 """
 
-from __future__ import annotations
-
 import contextlib
 import enum
 import logging
 import threading
+from collections.abc import Callable, Iterator
 from ctypes import CFUNCTYPE, c_char_p, c_int, c_void_p
 from queue import SimpleQueue
-from typing import Any, Callable, ContextManager, Iterator
+from typing import Any
 
 from .errors import Error, Status
 from .handle import Handle
@@ -39,7 +38,7 @@ Check = Callable[[Message], Decision]
 Transaction = Callable[[str], Decision]
 
 
-def send(producer: Handle, message: ContextManager[int], transaction: Transaction) -> Decision:
+def send(producer: Handle, message: contextlib.AbstractContextManager[int], transaction: Transaction) -> Decision:
     """Client.send_in_transaction. When it is interrupted, the other thread still ends by itself, and close() waits for it.
     These queues cannot be broken by an exception in the middle of a call, as Python's locks and futures can."""
     events: SimpleQueue[Any] = SimpleQueue()  # the message's id when the broker has it; in the end None or an exception

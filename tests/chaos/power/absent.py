@@ -4,7 +4,6 @@ import contextlib
 import json
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from cluster import CREATE_TOPIC, GROUP, RECOVERY_S, Cluster, Stuck
 from ledger import Failure, Lost, Reading, Stream
@@ -21,8 +20,6 @@ RETURNS_EVERY = 12  # steps after which the stopped group reads what it has miss
 LAPS = 2  # of the log, which the first messages outlive at least
 INVISIBLE_MS = 5000
 OUTLIVED = "owed messages that outlived the log"  # the name of their count
-
-T = TypeVar("T")
 
 
 class Unproven(Failure):
@@ -51,7 +48,7 @@ class AbsentGroups:
         self.send()  # These are strict, so the subscriptions are on the disks too.
         self.subscribed_at = self.log_position("endPosition")
 
-    def at_leader(self, attempt: Callable[[Client], T]) -> T:
+    def at_leader[T](self, attempt: Callable[[Client], T]) -> T:
         give_up = time.monotonic() + RECOVERY_S
         while True:
             leader = self.cluster.leader()

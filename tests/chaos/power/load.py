@@ -26,7 +26,7 @@ REREAD = 30  # messages before the end of the last audit, at which a short one b
 class Producer:
     """Sends the numbers of one stream, each once. After a failure it connects anew, to the next replica."""
 
-    def __init__(self, load: "Load", stream: Stream, connect: Callable[[int], Client]) -> None:
+    def __init__(self, load: Load, stream: Stream, connect: Callable[[int], Client]) -> None:
         self.load, self.stream, self.connect = load, stream, connect
         self.client: Client | None = None
         self.connections = stream.queue

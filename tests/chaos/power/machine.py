@@ -9,7 +9,7 @@ import time
 import uuid
 from collections.abc import Callable
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 BIN = Path(os.environ.get("BIN") or Path(__file__).resolve().parents[3] / "build/release/bin").resolve()
 CUTFS, STEPPED_CLOCK = BIN / "cutfs", BIN / "stepped_clock.so"
@@ -18,10 +18,8 @@ SURVIVAL = [(0, 100), (0, 100), (30, 30), (50, 50), (10, 80), (80, 10), (0, 0), 
 # Keeps a mount namespace in which a file stands for the kernel's boot id, until its standard input is closed.
 HOLDS_NAMESPACE = ["unshare", "--mount", "sh", "-c", 'mount -n --bind "$0" /proc/sys/kernel/random/boot_id && echo && read -r _']
 
-T = TypeVar("T")
 
-
-def poll(condition: Callable[[], T], limit_s: float, pause_s: float = 0.1) -> T:
+def poll[T](condition: Callable[[], T], limit_s: float, pause_s: float = 0.1) -> T:
     """Returns the first true value of the condition, or its last value when the time is up."""
     give_up = time.monotonic() + limit_s
     while not (value := condition()) and time.monotonic() < give_up:

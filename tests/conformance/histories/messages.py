@@ -6,11 +6,11 @@ import gzip
 import random
 import zlib
 from collections.abc import Callable
+from compression import zstd
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import lz4.frame
-import zstandard
 
 BODY_MAX = 4 << 20
 ZLIB_OR_GZIP = 32 + zlib.MAX_WBITS
@@ -30,7 +30,7 @@ ENCODINGS = {
     "zlib of 4.x": Encoding(0x001, zlib.compress),
     "gzip": Encoding(0x001, functools.partial(gzip.compress, compresslevel=6, mtime=0)),
     "lz4": Encoding(0x101, lz4.frame.compress),
-    "zstd": Encoding(0x201, zstandard.compress),
+    "zstd": Encoding(0x201, zstd.compress),
     "wrongly flagged": Encoding(0x301, bytes, valid=False),
     "cut off": Encoding(0x301, lambda body: zlib.compress(body)[:-5], valid=False),
 }
@@ -56,8 +56,8 @@ def digest(body, compressed):
     """Describes the plain bytes of a body, which may be in any of the formats."""
     if not compressed:
         return f"{len(body)} bytes, CRC {zlib.crc32(body):08x}"
-    for unpack in lambda data: zlib.decompress(data, ZLIB_OR_GZIP), lz4.frame.decompress, zstandard.decompress:
-        with contextlib.suppress(zlib.error, RuntimeError, zstandard.ZstdError):
+    for unpack in lambda data: zlib.decompress(data, ZLIB_OR_GZIP), lz4.frame.decompress, zstd.decompress:
+        with contextlib.suppress(zlib.error, RuntimeError, zstd.ZstdError):
             return digest(unpack(body), False)
     return f"{CORRUPT} {digest(body, False)}"
 

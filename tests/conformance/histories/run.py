@@ -146,7 +146,7 @@ def main(folder, *addresses):
     only = os.environ.get("HISTORY_SCRIPT")
     parts = [address.split(":") for address in addresses]
     servers = [(name, int(port), int(nameserver)) for name, port, nameserver in parts]
-    run = Run(Path(folder), [*map(Pair, servers[::2], servers[1::2])])
+    run = Run(Path(folder), [*map(Pair, servers[::2], servers[1::2], strict=True)])
     saved = list(saved_scripts([Path(only)] if only else sorted(HERE.glob("scripts/*.txt"))))
     if not saved:
         sys.exit(f"There is no script in {only or HERE / 'scripts'}.")

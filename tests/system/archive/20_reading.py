@@ -10,7 +10,20 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import light_client
 import mqadmin
-from archives import EARLIEST, QUERY, SEEK_TIME, SEND_BACK, VIEW, Archived, Unarchived, bounds, make_topic, read, refused_start, write_keys
+from archives import (
+    EARLIEST,
+    QUERY,
+    SEEK_TIME,
+    SEND_BACK,
+    VIEW,
+    Archived,
+    Unarchived,
+    bounds,
+    make_topic,
+    read,
+    refused_start,
+    write_keys,
+)
 from brokers import OFFSET_GET, OFFSET_PUT, PULL, RAFT_TRANSFER, SEND, messages, pull_fields, run, until
 from grpc_consumer import Consumer
 from library_client import batch_body, properties, send_fields

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""mqtls, mqshutdown and the notification scripts work with the bash, openssl and python3 in PATH, however old."""
+"""mqtls and mqshutdown work with the bash and openssl in PATH, however old, and the notification scripts without a locale."""
 
 import json
 import os

@@ -106,7 +106,8 @@ def unread_messages_refuse_sends(root):
     count, client = fill_with_unread(broker), broker.client()
     assert used(disk) > 0.7, used(disk)
     refused = refusal(client.put, "T", b"more")
-    held = "group slow on topic T. Consume them, or give them up with: mqadmin group reset slow --topic T --to end --broker broker-s"
+    held = ("group slow on topic T. Consume them, or give them up with: "
+            "mqadmin group reset slow --topic T --to end --broker broker-s")
     assert refused.code == SERVICE_NOT_AVAILABLE and refused.remark.endswith(held), refused
     assert info(broker)["retentionBlockedBy"] == held and held in log_of(broker)
     client.put("Other", BODY)

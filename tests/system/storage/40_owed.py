@@ -11,7 +11,6 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import light_client
-import light_client
 import mqadmin
 import owing
 from archives import FILLER, SEEK_TIME, SEND_BACK, Unarchived, bounds, make_topic

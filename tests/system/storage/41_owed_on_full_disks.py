@@ -179,9 +179,9 @@ def a_trial_group_gives_way(root):
         assert bounds(client, "Orders")[0] > 0 and losses(group)["experiment"] > 0
 
 
-TESTS = (a_stopped_group_stops_nobody, the_topic_that_fills_the_disk_is_refused, dead_letters_that_fill_the_disk_stop_their_source,
-         undecided_transactions_leave_room_to_decide_them, other_topics_go_on_in_the_rest_of_the_disk,
-         a_holder_that_must_send_before_it_commits_can, a_trial_group_gives_way)
+TESTS = (a_stopped_group_stops_nobody, the_topic_that_fills_the_disk_is_refused,
+         dead_letters_that_fill_the_disk_stop_their_source, undecided_transactions_leave_room_to_decide_them,
+         other_topics_go_on_in_the_rest_of_the_disk, a_holder_that_must_send_before_it_commits_can, a_trial_group_gives_way)
 
 if __name__ == "__main__":
     if not may_mount():
