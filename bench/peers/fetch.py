@@ -16,7 +16,7 @@ import launcher
 # The failover benchmark's modules read this when they are imported, and then use the cache as well.
 foreign_load.BUILT = CACHE
 
-KAFKA_VERSION, NATS_VERSION = "4.4.0", "2.15.3"
+KAFKA_VERSION, NATS_VERSION = "4.4.0", "2.15.4"
 NATS_SERVER = CACHE / f"nats-{NATS_VERSION}/nats-server"
 KAFKA_CLASSES, ROCKETMQ_JARS = f"{CACHE}/kafka/lib/*", CACHE / "rocketmq"
 JAVA_CLIENT = "java5"
@@ -52,7 +52,7 @@ def driver_class_path(library: str) -> str:
 
 def build_driver(library: str) -> None:
     if library == "grpc":
-        jvm.copy_jars(TOP / "tests/clients/sdks/java/pom.xml", LIBRARIES[library], "package")
+        jvm.copy_jars(TOP / "tests/clients/sdks/java/pom.xml", LIBRARIES[library])
     elif library == "kafka":
         fetch_kafka()
     else:

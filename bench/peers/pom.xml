@@ -2,9 +2,13 @@
 <!-- Copies Kafka's published jars. -Dkafka.version says which, and -Dbuild.dir where to. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>ledgermq.bench</groupId>
+  <parent>
+    <groupId>ledgermq.tests</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>../../tests/rocketmq/parent.xml</relativePath>
+  </parent>
   <artifactId>kafka</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
 
   <dependencies>
@@ -13,33 +17,16 @@
       <artifactId>kafka_2.13</artifactId>
       <version>${kafka.version}</version>
     </dependency>
+    <!-- Kafka brings slf4j-api 1.7, which does not find a logger of version 2. -->
+    <dependency>
+      <groupId>org.slf4j</groupId>
+      <artifactId>slf4j-api</artifactId>
+      <version>2.0.20</version>
+    </dependency>
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
-      <version>1.7.36</version>
+      <version>2.0.20</version>
     </dependency>
   </dependencies>
-
-  <build>
-    <directory>${build.dir}</directory>
-    <plugins>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.6.0</version>
-        <executions>
-          <execution>
-            <phase>process-classes</phase>
-            <goals>
-              <goal>copy-dependencies</goal>
-            </goals>
-            <configuration>
-              <outputDirectory>${build.dir}/lib</outputDirectory>
-              <includeScope>runtime</includeScope>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
-  </build>
 </project>

@@ -27,7 +27,7 @@ def build() -> None:
     subprocess.run(["go", "build", "-buildvcs=false", "-o", BUILT / "check", "."], cwd=SOURCE, check=True)
     sources, built = list(SOURCE.glob("*.java")), BUILT / "Recorder.class"
     if not built.exists() or any(built.stat().st_mtime < source.stat().st_mtime for source in sources):
-        subprocess.run(["javac", "-proc:none", "-cp", f"{JARS}/*", "-d", BUILT, *sources], check=True)
+        subprocess.run(["javac", "-cp", f"{JARS}/*", "-d", BUILT, *sources], check=True)
 
 
 class Recorder:

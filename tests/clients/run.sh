@@ -97,31 +97,21 @@ die() {
     exit 2
 }
 
-need() { # program, Debian package
-    command -v "$1" >/dev/null || die "$1 is not installed (Debian package $2)"
+need() { # oldest version, program, its argument that prints the version
+    command -v "$2" >/dev/null || die "$2 is not installed, version $1 is needed"
+    [[ $("${@:2}") =~ [0-9]+(\.[0-9]+)* ]] || die "$2 does not tell its version, $1 is needed"
+    printf '%s\n' "$1" "${BASH_REMATCH[0]}" | sort -V -C || die "$2 is version ${BASH_REMATCH[0]}, $1 is needed"
 }
 
+# The Maven projects check the version of Maven.
 check_tools() {
     case $1 in
     java49 | java5 | mqadmin | interop | spool | closed | quorum | production | spring | tutorial)
-        need java default-jdk-headless
-        need javac default-jdk-headless
-        need mvn maven
-        local version
-        version=$(javac -version 2>&1 | sed -E 's/javac ([0-9]+).*/\1/')
-        ((version >= 17)) || die "javac is version $version, 17 is needed (Debian package default-jdk-headless)"
+        need 25 javac --version
+        command -v mvn >/dev/null || die "mvn is not installed, version 3.10 is needed"
         ;;
-    go | absent)
-        need go golang
-        local want have
-        want=$(sed -n 's/^go //p' "$here/go/go.mod")
-        have=$(go env GOVERSION | sed 's/^go//')
-        printf '%s\n' "$want" "$have" | sort -V -C || die "go is version $have, $want is needed (go.mod of the tests)"
-        ;;
-    node)
-        need node nodejs
-        need npm npm
-        ;;
+    go | absent) need 1.27 go version ;;
+    node) need 26 node --version ;;
     *)
         die "no suite $1, there are: ${all_suites[*]}"
         ;;
@@ -131,7 +121,7 @@ check_tools() {
 # Each build_* is quiet when it works.
 build_maven() { # project, name of the build, more arguments; nothing is done when the sources have not changed
     local known=$B/$2/.built-from sources
-    sources=$(cd "$here/$1" && find pom.xml src -type f -print0 | sort -z | xargs -0 sha256sum)
+    sources=$(cd "$here/$1" && find pom.xml ../../rocketmq/parent.xml src -type f -print0 | sort -z | xargs -0 sha256sum)
     [[ -e $known && $(<"$known") == "$sources" ]] && return
     rm -rf "${B:?}/$2"
     (cd "$here/$1" && "$here/../rocketmq/maven.sh" "${@:3}" "-Dbuild.dir=$B/$2" process-classes) &&

@@ -133,7 +133,7 @@ observe_static_topics() {
         "kvConfigPath=$run/static-nameserver.json")
     start_static_pair a 0
     start_static_pair b 100
-    javac "${light_jvm[@]/#/-J}" -proc:none -nowarn \
+    javac "${light_jvm[@]/#/-J}" -nowarn \
         -cp "$ROCKETMQ_JARS/java5/lib/*" -d "$out/classes" "$suite/StaticTopics.java"
     rocketmq_wait static-{a,b}-java5
     for server in ledgermq java5; do

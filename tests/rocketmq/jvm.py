@@ -9,7 +9,7 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parents[1]
 LIGHT_JVM = (HERE / "light-jvm.txt").read_text().split()
-JAVAC = ["javac", *(f"-J{option}" for option in LIGHT_JVM), "-proc:none", "-encoding", "UTF-8"]
+JAVAC = ["javac", *(f"-J{option}" for option in LIGHT_JVM)]
 MAVEN = HERE / "maven.sh"
 
 

@@ -1,22 +1,24 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <!--
   The servers that launcher.py starts, unmodified: nothing is compiled here, their jars are copied.
-  Profile java49 takes the last 4.9 release whose server jars were published, profile java5 (the default) the newest 5.x.
+  Profile java49 takes the last 4.9 release whose server jars were published, profile java5 (the default) the 5.x
+  release that LedgerMQ follows.
   Profile proxy5 adds the proxy of 5.x, which serves gRPC.
   -Dbuild.dir=PATH says where to.
 -->
-<project xmlns="http://maven.apache.org/POM/4.0.0"
-         xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
-         xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
-  <groupId>ledgermq.tests</groupId>
+  <parent>
+    <groupId>ledgermq.tests</groupId>
+    <artifactId>parent</artifactId>
+    <version>1</version>
+    <relativePath>parent.xml</relativePath>
+  </parent>
   <artifactId>servers</artifactId>
-  <version>1</version>
   <packaging>pom</packaging>
 
   <properties>
     <rocketmq.version>5.5.0</rocketmq.version>
-    <build.dir>${project.basedir}/target</build.dir>
   </properties>
 
   <profiles>
@@ -58,27 +60,4 @@
       <version>${rocketmq.version}</version>
     </dependency>
   </dependencies>
-
-  <build>
-    <directory>${build.dir}</directory>
-    <plugins>
-      <plugin>
-        <groupId>org.apache.maven.plugins</groupId>
-        <artifactId>maven-dependency-plugin</artifactId>
-        <version>3.6.0</version>
-        <executions>
-          <execution>
-            <phase>process-classes</phase>
-            <goals>
-              <goal>copy-dependencies</goal>
-            </goals>
-            <configuration>
-              <outputDirectory>${build.dir}/lib</outputDirectory>
-              <includeScope>runtime</includeScope>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
-    </plugins>
-  </build>
 </project>

@@ -33,8 +33,10 @@ def build(name):
         return
     if not stamp.exists() or stamp.stat().st_mtime <= (source / "pom.xml").stat().st_mtime:
         shutil.rmtree(out, ignore_errors=True)
-        subprocess.run([MAVEN, f"-Dbuild.dir={out}", "dependency:copy-dependencies"], cwd=source, check=True)
-    subprocess.run([*JAVAC, "-cp", f"{out}/lib/*", "-d", out, *source.glob("*.java")], check=True)
+        subprocess.run([MAVEN, f"-Dbuild.dir={out}", "process-classes"], cwd=source, check=True)
+    # The starter brings Spring Boot 2, which runs on Java 25 but cannot read its class files.
+    release = ["--release", "21"] if name == "starter" else []
+    subprocess.run([*JAVAC, *release, "-cp", f"{out}/lib/*", "-d", out, *source.glob("*.java")], check=True)
     stamp.touch()
 
 

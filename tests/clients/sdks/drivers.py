@@ -28,13 +28,13 @@ FEATURES = {
     "node": {"push", "change", "recall", "priority", "lite"},
     "rust": set(),
 }
-# The command that prints a toolchain's version, and the oldest version that builds the pinned dependencies.
+# The command that prints a toolchain's version, and the oldest version that the suite supports.
 TOOLCHAINS = {
-    "java": (["javac", "-version"], (17, 0)),
-    "go": (["go", "version"], (1, 24)),
+    "java": (["javac", "-version"], (25, 0)),
+    "go": (["go", "version"], (1, 27)),
     "python": ([sys.executable, "--version"], (3, 11)),
-    "node": (["node", "--version"], (18, 0)),
-    "rust": (["cargo", "--version"], (1, 88)),
+    "node": (["node", "--version"], (26, 0)),
+    "rust": (["cargo", "--version"], (1, 100)),
 }
 
 
@@ -64,7 +64,7 @@ def build_if_changed(sdk):
     check_toolchain(sdk)
     out.mkdir(parents=True, exist_ok=True)
     steps = {
-        "java": [[MAVEN, f"-Dbuild.dir={out}", "package"],
+        "java": [[MAVEN, f"-Dbuild.dir={out}", "process-classes"],
                  [*JAVAC, "-cp", f"{out}/lib/*", "-d", out, "Driver.java", "Hello.java"]],
         "go": [["go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", f"{out}/", "./..."]],
         "python": [[sys.executable, "-m", "venv", out], [out / "bin/pip", "install", "-q", "-r", "requirements.txt"]],

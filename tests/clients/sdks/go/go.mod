@@ -1,10 +1,8 @@
 module check-sdks
 
-go 1.24
+go 1.27
 
 require github.com/apache/rocketmq-clients/golang/v5 v5.1.4
-
-require github.com/rogpeppe/go-internal v1.14.1 // indirect
 
 require (
 	contrib.go.opencensus.io/exporter/ocagent v0.7.0 // indirect
@@ -23,6 +21,7 @@ require (
 	github.com/leodido/go-urn v1.4.0 // indirect
 	github.com/natefinch/lumberjack v2.0.0+incompatible // indirect
 	github.com/pierrec/lz4 v2.6.1+incompatible // indirect
+	github.com/rogpeppe/go-internal v1.14.1 // indirect
 	github.com/valyala/fastrand v1.1.0 // indirect
 	go.opencensus.io v0.24.0 // indirect
 	go.uber.org/atomic v1.11.0 // indirect
