@@ -8,10 +8,11 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"math"
-	"sort"
+	"slices"
 	"strings"
 )
 
@@ -71,7 +72,7 @@ func readHistory(input io.Reader) (history, error) {
 	}
 	for _, keys := range all {
 		for _, calls := range keys {
-			sort.Slice(calls, func(i, j int) bool { return calls[i].callNs < calls[j].callNs })
+			slices.SortFunc(calls, func(a, b call) int { return cmp.Compare(a.callNs, b.callNs) })
 		}
 	}
 	return all, nil

@@ -9,9 +9,10 @@ package main
 import (
 	"fmt"
 	"log"
+	"maps"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 
 	"github.com/anishathalye/porcupine"
 )
@@ -60,21 +61,12 @@ func (m model) check(calls []call) verdict {
 	}}
 }
 
-func sortedKeys(keys map[int][]call) []int {
-	var numbers []int
-	for key := range keys {
-		numbers = append(numbers, key)
-	}
-	sort.Ints(numbers)
-	return numbers
-}
-
 // judge returns what it has checked, and what is wrong.
 func (m model) judge(keys map[int][]call, directory string) (string, []string) {
 	var problems []string
 	completed := map[string]int{}
 	total, unknowns, mostSteps := 0, 0, 0
-	for _, key := range sortedKeys(keys) {
+	for _, key := range slices.Sorted(maps.Keys(keys)) {
 		for _, c := range keys[key] {
 			total++
 			if c.result == unknown {
@@ -131,7 +123,7 @@ func (m model) judgeStaleReads(keys map[int][]call) (string, []string) {
 	rejected := 0
 	for _, name := range m.staleReads {
 		tried := 0
-		for _, key := range sortedKeys(keys) {
+		for _, key := range slices.Sorted(maps.Keys(keys)) {
 			changed := m.withStaleRead(keys[key], name)
 			if changed == nil {
 				continue

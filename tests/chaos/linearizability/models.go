@@ -45,7 +45,7 @@ func stepQueue(state string, c call) (bool, string) {
 	}
 	from, err := strconv.Atoi(c.argument)
 	rest := state
-	for i := 0; i < from; i++ {
+	for range from {
 		_, rest, _ = strings.Cut(rest, ",")
 	}
 	end, bodies, _ := strings.Cut(c.result, ":")

@@ -17,7 +17,7 @@ import (
 func placeKeys(e *env, p rocketmq.Producer, topic string, sent *tally) map[string]primitive.MessageQueue {
 	const keys = 24
 	places := map[string]primitive.MessageQueue{}
-	for i := 0; i < keys; i++ {
+	for i := range keys {
 		key, name := fmt.Sprint("k", i), fmt.Sprint(sent.distinct())
 		if result, err := p.SendSync(e.ctx, message(topic, "", name).WithShardingKey(key)); err != nil {
 			e.log("%s in %s: %v", key, topic, err)

@@ -14,19 +14,17 @@ func broadcasting(e *env) string {
 	topic, _ := e.topic("t")
 	tallies := []*tally{newTally(), newTally()}
 	for _, t := range tallies {
-		t := t
 		e.listen(e.name("g"), topic, "*", func(m *primitive.MessageExt) { t.add(id(m)) },
 			consumer.WithConsumerModel(consumer.BroadCasting))
 	}
 	p := e.producer()
 	sent := newTally()
-	for i := 0; i < count; i++ {
+	for i := range count {
 		id := fmt.Sprint("m", i)
 		e.sendOK(p, message(topic, "", id))
 		sent.add(id)
 	}
 	for _, t := range tallies {
-		t := t
 		e.await("a consumer got all", 60*time.Second, func() bool { return len(t.missing(sent)) == 0 })
 		e.same(sent, t)
 	}

@@ -38,7 +38,7 @@ func deadLetter(e *env) string {
 		return consumer.ConsumeRetryLater
 	}, consumer.WithMaxReconsumeTimes(retries))
 	p := e.producer()
-	for i := 0; i < count; i++ {
+	for i := range count {
 		id := fmt.Sprint("m", i)
 		e.sendOK(p, message(topic, "", id))
 		if id != poison {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -38,7 +39,7 @@ type env struct {
 	resolver  primitive.NsResolver
 	logger    *log.Logger
 	file      *os.File
-	instances int32
+	instances atomic.Int32
 	lock      sync.Mutex
 	closers   []func()
 }
@@ -87,7 +88,7 @@ func (e *env) name(what string) string {
 }
 
 func (e *env) instance() string {
-	return e.name("i" + strconv.Itoa(int(atomic.AddInt32(&e.instances, 1))))
+	return e.name("i" + strconv.Itoa(int(e.instances.Add(1))))
 }
 
 // atEnd has action done when the job ends, however it ends; the last one first.
@@ -108,8 +109,8 @@ func (e *env) close() {
 	e.lock.Lock()
 	closers := e.closers
 	e.lock.Unlock()
-	for i := len(closers) - 1; i >= 0; i-- {
-		closers[i]()
+	for _, closer := range slices.Backward(closers) {
+		closer()
 	}
 	e.file.Close()
 }

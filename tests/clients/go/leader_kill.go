@@ -57,9 +57,7 @@ func leaderKill(e *env) string {
 	stop := make(chan struct{})
 	var senders sync.WaitGroup
 	start := func(s *stream, topic string, p rocketmq.Producer) {
-		senders.Add(1)
-		go func() {
-			defer senders.Done()
+		senders.Go(func() {
 			for number := 0; ; number++ {
 				select {
 				case <-stop:
@@ -69,13 +67,12 @@ func leaderKill(e *env) string {
 				s.sendOne(e, p, topic, number, number%keys)
 				time.Sleep(5 * time.Millisecond)
 			}
-		}()
+		})
 	}
 	start(plain, plainTopic, e.producer())
 	start(ordered, orderedTopic, e.producer(producer.WithQueueSelector(producer.NewHashQueueSelector())))
 
 	for _, s := range streams {
-		s := s
 		e.await(s.name+" flows", recover, func() bool { return s.acked.distinct() >= before })
 	}
 	e.killLeader()

@@ -39,8 +39,8 @@ func orderlyPush(e *env) string {
 	e.listen(e.name("g"), topic, "*", saw, consumer.WithConsumerOrder(true))
 	p := e.producer(producer.WithQueueSelector(producer.NewHashQueueSelector()))
 	sent := newTally()
-	for round := 0; round < rounds; round++ {
-		for key := 0; key < keys; key++ {
+	for round := range rounds {
+		for key := range keys {
 			id := fmt.Sprintf("k%d:%d", key, round)
 			m := message(topic, "", id)
 			m.WithShardingKey(fmt.Sprint("k", key))

@@ -34,7 +34,7 @@ func orderlySuspend(e *env) string {
 	}, consumer.WithConsumerOrder(true), consumer.WithMaxReconsumeTimes(retries),
 		consumer.WithSuspendCurrentQueueTimeMillis(100*time.Millisecond))
 	p := e.producer(producer.WithQueueSelector(oneQueue{}))
-	for i := 0; i < count; i++ {
+	for i := range count {
 		e.sendOK(p, message(topic, "", fmt.Sprint("m", i)))
 		tries := map[int]int{slow: retries, poison: retries + 1}[i] // this client tries once more than Java's
 		for n := 0; n <= tries; n++ {

@@ -18,7 +18,7 @@ func pullConsumer(e *env) string {
 	p := e.producer()
 	send := func(prefix string) *tally {
 		sent := newTally()
-		for i := 0; i < count; i++ {
+		for i := range count {
 			id := fmt.Sprint(prefix, i)
 			e.sendOK(p, message(topic, "", id))
 			sent.add(id)

@@ -14,12 +14,12 @@ import (
 
 // quorumOutage delays steps of consumers until the quorum is away.
 type quorumOutage struct {
-	waiting int32 // steps that wait for it
+	waiting atomic.Int32 // steps that wait for it
 	began   chan struct{}
 }
 
 func (o *quorumOutage) awaitBegin() {
-	atomic.AddInt32(&o.waiting, 1)
+	o.waiting.Add(1)
 	<-o.began
 }
 
@@ -35,7 +35,7 @@ func quorumAway(e *env) string {
 			via := consumer.WithNsResolver(primitive.NewPassthroughResolver([]string{setting(way, "")}))
 			done = append(done, startWithBacklog(e, name, o, via), failOnce(e, name, o, via))
 		}
-		e.await("all four consumers wait for the outage", 2*giveUp, func() bool { return atomic.LoadInt32(&o.waiting) == 4 })
+		e.await("all four consumers wait for the outage", 2*giveUp, func() bool { return o.waiting.Load() == 4 })
 		e.runHook("QUORUM_AWAY_CMD")
 		close(o.began)
 		time.Sleep(time.Duration(seconds) * time.Second)
@@ -55,7 +55,7 @@ func startWithBacklog(e *env, name string, o *quorumOutage, via consumer.Option)
 	e.make(message(topic, "", primer), producer.WithDefaultTopicQueueNums(1))
 	sent, got := newTally(), newTally()
 	p := e.producer(producer.WithQueueSelector(oneQueue{}))
-	for i := 0; i < 10; i++ {
+	for i := range 10 {
 		e.sendOK(p, message(topic, "", fmt.Sprint("m", i)))
 		sent.add(fmt.Sprint("m", i))
 	}

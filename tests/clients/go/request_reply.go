@@ -29,7 +29,7 @@ func requestReply(e *env) string {
 		_, err := requester.Request(e.ctx, 2*time.Second, message(topic, "", "first"))
 		return err == nil
 	})
-	for i := 0; i < count; i++ {
+	for i := range count {
 		request := message(topic, "", fmt.Sprint("q", i))
 		reply, err := requester.Request(e.ctx, 50*time.Second, request)
 		e.must(err)

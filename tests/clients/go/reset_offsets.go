@@ -17,7 +17,7 @@ func resetOffsets(e *env) string {
 	const count = 20
 	topic, _ := e.topic("t")
 	p := e.producer()
-	for i := 0; i < count; i++ {
+	for i := range count {
 		e.sendOK(p, message(topic, "", fmt.Sprint("m", i)))
 	}
 	got, again := newTally(), newTally()

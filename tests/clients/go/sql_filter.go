@@ -15,7 +15,7 @@ func sqlFilter(e *env) string {
 	topic, _ := e.topic("t")
 	p := e.producer()
 	wanted, got := newTally(), newTally()
-	for n := 0; n < count; n++ {
+	for n := range count {
 		m := message(topic, "red", fmt.Sprintf("m%d", n))
 		m.WithProperty("n", strconv.Itoa(n))
 		e.sendOK(p, m)

@@ -20,7 +20,7 @@ func syncAsyncOnewaySend(e *env) string {
 	var told sync.Map
 	big := bytes.Repeat([]byte("compressible "), 8000)
 
-	for i := 0; i < each; i++ {
+	for i := range each {
 		id := fmt.Sprint("sync-", i)
 		m := message(topic, "tag", id)
 		m.WithProperty("colour", "blue é中")
@@ -34,7 +34,7 @@ func syncAsyncOnewaySend(e *env) string {
 
 	var answered sync.WaitGroup
 	errs := make(chan error, each)
-	for i := 0; i < each; i++ {
+	for i := range each {
 		id := fmt.Sprint("async-", i)
 		answered.Add(1)
 		sent.add(id)
@@ -57,14 +57,14 @@ func syncAsyncOnewaySend(e *env) string {
 	default:
 	}
 
-	for i := 0; i < each; i++ {
+	for i := range each {
 		id := fmt.Sprint("oneway-", i)
 		e.must(p.SendOneWay(e.ctx, message(topic, "tag", id)))
 		sent.add(id)
 	}
-	for b := 0; b < batches; b++ {
+	for b := range batches {
 		var batch []*primitive.Message
-		for i := 0; i < inBatch; i++ {
+		for i := range inBatch {
 			id := fmt.Sprintf("batch-%d-%d", b, i)
 			batch = append(batch, message(topic, "tag", id))
 			sent.add(id)

@@ -15,7 +15,7 @@ func tagFilter(e *env) string {
 	p := e.producer()
 	wanted := newTally()
 	send := func(prefix string) {
-		for i := 0; i < rounds; i++ {
+		for i := range rounds {
 			for _, tag := range []string{"red", "AaTag", "green", "BBTag", ""} {
 				id := fmt.Sprintf("%s-%d-%s", prefix, i, tag)
 				e.sendOK(p, message(topic, tag, id))

@@ -81,19 +81,17 @@ func transactions(e *env) string {
 			if strings.HasSuffix(id, " commit") {
 				committed.add(id)
 			}
-			all.Add(1)
-			go func() {
-				defer all.Done()
+			all.Go(func() {
 				result, err := p.SendMessageInTransaction(e.ctx, message(topic, "", id))
 				if err != nil || result.Status != primitive.SendOK {
 					e.log("half of %s: %v, %v", id, result, err)
 				}
-			}()
+			})
 		}
 		all.Wait()
 	}
 	first := e.transactionProducer(b)
-	for i := 0; i < rounds; i++ {
+	for i := range rounds {
 		send(first, fmt.Sprint("early", i))
 	}
 	var stored sync.WaitGroup
