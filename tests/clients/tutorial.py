@@ -36,7 +36,7 @@ def read_in_order():
 
 def save_files(root, text):
     for language, source in re.findall(r"(?ms)^```(java|xml|properties)\n(.*?)^```", text):
-        name = FILE_NAMES.get(language) or re.search(r"public class (\w+)", source)[1] + ".java"
+        name = FILE_NAMES.get(language) or re.match(r"// (\w+\.java)\n", source)[1]
         (root / name).write_text(source)
     (root / ".mvn").mkdir()
     (root / ".mvn/maven.config").write_text("--offline\n")

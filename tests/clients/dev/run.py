@@ -24,7 +24,7 @@ from manual import expect_lines, steps_of  # noqa: E402
 EXAMPLE, VENV = TOP / "client/examples/testing/pytest", drivers.OUT / "python"
 AROUND_README = """import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.Message;
-public class Hello { public static void main(String[] args) throws Exception { %s } }"""
+void main() throws Exception { %s }"""
 
 
 def build():
