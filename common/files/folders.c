@@ -3,13 +3,14 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "common/files/parent.h"
 
 /* EINVAL is no failure: that file system cannot sync directories. */
 static int sync_with(int (*sync_fd)(int), const char *path)
@@ -29,8 +30,7 @@ int folder_make(const char *path, mode_t mode)
     if (!made && errno != EEXIST)
         return -1;
     char copy[PATH_MAX]; /* mkdir has refused a longer path */
-    snprintf(copy, sizeof copy, "%s", path);
-    const char *parent = dirname(copy);
+    const char *parent = parent_name(path, copy);
     if (!made && access(parent, W_OK) != 0)
         return 0; /* no process of this user has made it */
     if (sync_with(fsync, parent) == 0)

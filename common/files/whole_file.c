@@ -3,12 +3,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#include "common/files/parent.h"
 
 static int failed(struct err *err)
 {
@@ -64,9 +65,8 @@ static int write_and_sync(int fd, const struct buf *bytes, struct err *err)
 /* EINVAL: this file system cannot sync directories. */
 int whole_file_sync_name(const char *path, struct err *err)
 {
-    char copy[PATH_MAX]; /* dirname(3) changes it */
-    snprintf(copy, sizeof copy, "%s", path);
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    char copy[PATH_MAX];
+    int fd = open(parent_name(path, copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0)
         return failed(err);
     int rc = fsync(fd) == 0 || errno == EINVAL ? 0 : failed(err);
