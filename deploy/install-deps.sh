@@ -12,14 +12,16 @@
 # engine, junit and bare (tests/system/containers.sh and bare-debian.sh), abi (tests/system/released-programs.py),
 # proxies (tests/system/behind-proxies.py), sites (tests/system/sites/real_clients.py),
 # mutate (make mutate, coverage), docs (make docs). Default: build.
-# A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg, so that
-# a Java, Go or Node.js from somewhere else on PATH is respected. If nothing is missing, nothing is done.
+# A thing is looked for by using it - the command, the header, the pkg-config module - not by asking dpkg.
+# If nothing is missing, nothing is done. Python, Java, Maven, Go, Node.js and Rust are never installed, because
+# Debian's default versions are too old. If PATH has none that is new enough, the version is named, with status 1.
 set -eu
 
 # group  package  how to see that it is there: command / pkg-config module / header / file / module of Debian's Python / a function below
+# With `min`, the second column is no package. The oldest allowed version follows, and the command that prints it.
 table='
 build    clang-22               has compiler
-build    gcc                    cmd gcc
+build    gcc                    cmd cc
 build    libc6-dev              hdr stdio.h
 build    binutils               cmd ar
 build    make                   cmd make
@@ -47,7 +49,7 @@ build    libjs-dygraphs         file /usr/share/javascript/dygraphs/dygraph.min.
 check    clang-22               cmd clang-22
 check    libclang-rt-22-dev     has libfuzzer
 check    clang-format-19        cmd clang-format-19
-check    python3                cmd python3
+check    Python                 min 3.15 python3 --version
 check    curl                   cmd curl
 check    jq                     cmd jq
 check    socat                  cmd socat
@@ -70,9 +72,8 @@ abi      abigail-tools          cmd abidiff
 lint     clang-tidy-19          cmd clang-tidy-19
 lint     shellcheck             cmd shellcheck
 lint     python3-venv           has venv
-lint     golang-go              cmd go
-lint     nodejs                 cmd node
-lint     npm                    cmd npm
+lint     Go                     min 1.27 go version
+lint     Node.js                min 26 node --version
 lint     libsqlite3-dev         hdr sqlite3.h
 lint     libfuse3-dev           pc  fuse3
 lint     librdkafka-dev         hdr librdkafka/rdkafka.h
@@ -88,24 +89,22 @@ console  fonts-inter            file /usr/share/fonts/opentype/inter
 console  fonts-noto-cjk         file /usr/share/fonts/opentype/noto/NotoSansCJK-Regular.ttc
 demo     libsqlite3-dev         hdr sqlite3.h
 clients  curl                   cmd curl
-clients  default-jdk-headless   cmd javac
-clients  maven                  cmd mvn
+clients  Java                   min 25 javac --version
+clients  Maven                  min 3.10 mvn --version
 clients  python3-venv           has venv
-clients  golang-go              cmd go
-clients  nodejs                 cmd node
-clients  npm                    cmd npm
-sdks     default-jdk-headless   cmd javac
-sdks     maven                  cmd mvn
-sdks     golang-go              cmd go
-sdks     nodejs                 cmd node
-sdks     npm                    cmd npm
+clients  Go                     min 1.27 go version
+clients  Node.js                min 26 node --version
+sdks     Java                   min 25 javac --version
+sdks     Maven                  min 3.10 mvn --version
+sdks     Go                     min 1.27 go version
+sdks     Node.js                min 26 node --version
 sdks     python3-venv           has venv
-sdks     cargo                  cmd cargo
-junit    default-jdk-headless   cmd javac
-junit    maven                  cmd mvn
-peers    default-jdk-headless   cmd javac
-peers    maven                  cmd mvn
-peers    golang-go              cmd go
+sdks     Rust                   min 1.100 cargo --version
+junit    Java                   min 25 javac --version
+junit    Maven                  min 3.10 mvn --version
+peers    Java                   min 25 javac --version
+peers    Maven                  min 3.10 mvn --version
+peers    Go                     min 1.27 go version
 peers    librdkafka-dev         hdr librdkafka/rdkafka.h
 image    busybox                cmd busybox
 image    socat                  cmd socat
@@ -119,10 +118,11 @@ proxies  nginx-light            cmd nginx
 proxies  haproxy                cmd haproxy
 deb      debhelper              cmd dh
 deb      dpkg-dev               cmd dpkg-buildpackage
+dist     clang-22               cmd clang-22
 dist     gcc-aarch64-linux-gnu  cmd aarch64-linux-gnu-gcc
 dist     rpm                    cmd rpmbuild
 dist     dpkg-dev               cmd dpkg-source
-dist     python3                cmd python3
+dist     Python                 min 3.15 python3 --version
 musl     musl-tools             cmd musl-gcc
 engine   docker.io            cmd dockerd
 engine   docker-compose       cmd docker-compose
@@ -158,6 +158,15 @@ has_venv()
     python3 -c 'import ensurepip' 2>/dev/null
 }
 
+# is_at_least VERSION COMMAND...: judges the first version that the command prints, such as "v26.1" or "go1.27".
+is_at_least()
+{
+    wanted=$1
+    shift
+    found=$("$@" </dev/null 2>/dev/null | grep -oE '(^v| |go)[0-9][0-9.]*' | head -n 1 | tr -cd 0-9.)
+    printf '%s\n' "$wanted" "$found" | sort -C -V
+}
+
 present()
 {
     case $1 in
@@ -177,7 +186,7 @@ if [ "${1:-}" = -n ]; then
 fi
 [ $# -gt 0 ] || set -- build
 
-missing=
+missing= too_old=
 for group; do
     case $group in
     build | check | chaos | lint | promtool | console | demo | clients | sdks | peers | image | deb | dist | musl | engine | junit | kubernetes | bare | abi | proxies | sites | mutate | docs) ;;
@@ -188,15 +197,24 @@ for group; do
     esac
     while read -r row package kind what; do
         [ "$row" = "$group" ] || continue
-        present "$kind" "$what" || missing="$missing $package"
+        if [ "$kind" != min ]; then
+            present "$kind" "$what" || missing="$missing $package"
+        elif ! is_at_least $what; then
+            too_old="$too_old    $package ${what%% *} or newer (PATH has ${found:-none})\n"
+        fi
     done <<END
 $table
 END
 done
-[ -n "$missing" ] || exit 0
+[ -n "$missing$too_old" ] || exit 0
 
 missing=$(printf '%s\n' $missing | sort -u | paste -sd' ')
-echo "install-deps: missing for $*: $missing"
+[ -z "$missing" ] || echo "install-deps: missing for $*: $missing"
+if [ -n "$too_old" ]; then
+    echo "install-deps: Debian's default versions of these are too old. Put them first on PATH, then run make again:" >&2
+    printf %b "$too_old" | sort -u >&2
+    exit 1
+fi
 [ $only_say = no ] || exit 1
 
 if ! command -v apt-get >/dev/null; then

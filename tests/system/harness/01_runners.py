@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""tests/run.sh counts failures and skips, and install-deps.sh finishes an installation. Both run among stubs."""
+"""tests/run.sh counts failures and skips, and install-deps.sh installs or names what is missing. Both run among stubs."""
 
 import os
 import shlex
@@ -74,5 +74,30 @@ def an_interrupted_installation_is_finished(root):
         assert result[:2] == (0, "install-deps: done"), (damage, result)
 
 
-TESTS = (runner_counts, no_verdict_is_a_failure, an_interrupted_installation_is_finished)
+def old_languages_are_named_and_not_installed(root):
+    tools = [  # The command, its output, what is needed, a version that is too old, and the oldest that is not.
+        ("python3", "Python {}", "Python 3.15", "3.9.25", "3.15.0"),
+        ("javac", "javac {}", "Java 25", "24.0.2", "25"),
+        ("mvn", "\x1b[1mApache Maven {}\x1b[m\nJava version: 25.0.1", "Maven 3.10", "3.9.16", "3.10.0"),
+        ("go", "go version go{} linux/amd64", "Go 1.27", "1.26.9", "1.27"),
+        ("node", "v{}", "Node.js 26", "25.9.0", "26.0.0"),
+        ("cargo", "cargo {} (3acc79c0c 2026-11-05)", "Rust 1.100", "1.99.1", "1.100.0"),
+    ]
+    script = f"{shlex.quote(TOP)}/deploy/install-deps.sh dist sdks"
+    stub(Path(root, "bin/id"), "echo 0")
+    stub(Path(root, "bin/apt-get"), "touch installed")
+    for command, prints, _, _, new in tools:
+        stub(Path(root, "bin", command), f"echo '{prints.format(new)}'")
+    assert shell(root, f"{script} && rm -f installed && echo accepted")[:2] == (0, "accepted")
+    for command, prints, needed, old, new in tools:
+        for text, found in (f"echo '{prints.format(old)}'", old), ("exit 127", "none"):
+            stub(Path(root, "bin", command), text)
+            status, last, output = shell(root, script)
+            assert (status, last, output.count("or newer")) == (1, f"    {needed} or newer (PATH has {found})", 1), output
+        stub(Path(root, "bin", command), f"echo '{prints.format(new)}'")
+    assert not Path(root, "installed").exists()
+
+
+TESTS = (runner_counts, no_verdict_is_a_failure, an_interrupted_installation_is_finished,
+         old_languages_are_named_and_not_installed)
 sys.exit(run([(test.__name__, test) for test in TESTS]))
