@@ -15,14 +15,42 @@ jobs:
       options: --privileged --init
       volumes: [/var/tmp]
     steps:
-      - run: apt-get update && apt-get install -y bzip2 ca-certificates git make && git config --global safe.directory '*'
-      - uses: actions/checkout@v4
+      - run: apt-get update && apt-get install -y bzip2 ca-certificates curl git libc6-dev make && git config --global safe.directory '*'
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # The tests build earlier releases.
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
+      - uses: actions/setup-go@v6
+        with:
+          go-version: '1.27'
+          cache: false
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
+      # setup-python has no build for Debian 12's glibc.
+      - name: Install Python, Maven and Rust
+        run: |
+          micromamba create -y -c conda-forge -p /opt/python "python=$(cat .python-version)"
+          ln -s /opt/python/bin/python3 /usr/local/bin
+          curl -fsSL https://archive.apache.org/dist/maven/maven-3/3.10.3/binaries/apache-maven-3.10.3-bin.tar.gz | tar -xz -C /opt
+          ln -s /opt/apache-maven-3.10.3/bin/mvn /usr/local/bin
+          curl -fsSL https://sh.rustup.rs | sh -s -- -y --profile minimal --default-toolchain 1.100
+          echo "$HOME/.cargo/bin" >>"$GITHUB_PATH"
+      # It uses Debian's headers and libraries. The specs would put its own libraries into every program's path.
+      - name: Install GCC
+        run: |
+          micromamba create -y -c conda-forge -p /opt/gcc gcc_impl_linux-64=16 gxx_impl_linux-64=16
+          rm /opt/gcc/lib/gcc/*/16.*.*/specs
+          for name in cc gcc c++ g++; do
+            printf '#!/bin/sh\nexec /opt/gcc/bin/x86_64-conda-linux-gnu-%s --sysroot=/ "$@"\n' "$name" | install /dev/stdin "/usr/local/bin/$name"
+          done
       - run: .ci/run
       - if: github.ref_type == 'tag'
         run: make tests dist && test -e "build/dist/files/ledgermq-${GITHUB_REF_NAME#v}.tgz" && tests/acceptance/run.sh

@@ -2,7 +2,8 @@
 #
 #   docker build -t ledgermq -f deploy/compose/Dockerfile .     in the top directory of this tree
 #
-# BASE is the Debian on which it is built. `--target ledgermq-orders` adds the example programs of orders.yaml and demo.sh.
+# BASE is the Debian on which it is built, with its GCC 16 or else with clang 22.
+# `--target ledgermq-orders` adds the example programs of orders.yaml and demo.sh.
 # `--target ledgermq-s3` adds Debian's libcurl, which an archive in a bucket needs. The images of `make dist` have a small one.
 # `--target ledgermq-rocketmq` stands in for apache/rocketmq; see docs/operate/rocketmq-image.md.
 ARG BASE=debian:12-slim
@@ -10,6 +11,7 @@ ARG BASE=debian:12-slim
 FROM ${BASE} AS build
 WORKDIR /build
 COPY deploy/install-deps.sh deploy/
+COPY deploy/make/compiler.sh deploy/make/
 RUN deploy/install-deps.sh build image
 COPY . .
 # The commit that --version shows: --build-arg COMMIT=$(git rev-parse --short=12 HEAD)
@@ -19,7 +21,7 @@ ARG COMMIT=""
 # Stacks can be walked by their frame pointers, so there are no unwind tables.
 # The console and the operators' tools, which mostly wait, are compiled for size.
 RUN [ -n "$COMMIT" ] || unset COMMIT; bin=build/release/bin; \
-    make CFLAGS='-O2 -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables -falign-functions=1 -falign-jumps=1' \
+    make CFLAGS='-O2 -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables -falign-functions=1' \
         LDFLAGS=-Wl,--gc-sections,-z,pack-relative-relocs \
         --eval='$(patsubst %,build/release/obj/%/%.o,admin console tools/mqrecover tools/mqadmin tools/mqmigrate): EXTRA_CFLAGS := -Os' \
         $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \

@@ -15,8 +15,9 @@ cd "$out/work"
 unset MAKEFLAGS MAKELEVEL
 
 # As in configure.sh, no header or library of this machine takes part.
-export CC=$arch-linux-gnu-gcc PKG_CONFIG=false
-export CPPFLAGS="-nostdinc -iwithprefix include -idirafter $sysroot/usr/include -I$tools/conda/include -D_FORTIFY_SOURCE=2"
+export CC=$tools/cc AR=$arch-linux-gnu-ar RANLIB=$arch-linux-gnu-ranlib PKG_CONFIG=false
+compiler_headers=$("$CC" -print-file-name=include)
+export CPPFLAGS="-nostdinc -isystem $compiler_headers -idirafter $sysroot/usr/include -I$tools/conda/include -D_FORTIFY_SOURCE=2"
 export CFLAGS='-O2 -fPIC -fstack-protector-strong -ffunction-sections -fdata-sections'
 export LDFLAGS="--sysroot=$sysroot -B$sysroot/usr/lib64 -L$sysroot/usr/lib64 -L$tools/conda/lib -Wl,-rpath-link,$sysroot/lib64:$tools/conda/lib"
 configure=(./configure --quiet --build=x86_64-pc-linux-gnu --host="$arch-conda-linux-gnu" --disable-dependency-tracking)
@@ -50,7 +51,7 @@ build_libevent() (
 
 build_lmdb() (
     unpack lmdb
-    "${make[@]}" -C libraries/liblmdb CC="$CC" AR="$arch-linux-gnu-ar" CPPFLAGS="$CPPFLAGS" CFLAGS="$CFLAGS -pthread" liblmdb.a
+    "${make[@]}" -C libraries/liblmdb CC="$CC" AR="$AR" CPPFLAGS="$CPPFLAGS" CFLAGS="$CFLAGS -pthread" liblmdb.a
     cp libraries/liblmdb/liblmdb.a "$out/lib"
 )
 

@@ -17,13 +17,14 @@ emulator=
 mkdir -p lib
 ln -sfn ../toolchain/conda/lib lib/ledgermq
 
-# Debian's cross compiler searches its own glibc before the sysroot, hence -nostdinc, -B and -L.
-cppflags=(-nostdinc -iwithprefix include -idirafter "$sysroot/usr/include" "-I$tools/conda/include" "-I$tools/static/include")
+# clang searches the glibc of Debian's cross compiler before the sysroot, hence -nostdinc, -B and -L.
+cppflags=(-nostdinc -isystem "$("$tools/cc" -print-file-name=include)" -idirafter "$sysroot/usr/include"
+    "-I$tools/conda/include" "-I$tools/static/include")
 ldflags=("--sysroot=$sysroot" "-B$sysroot/usr/lib64" "-L$sysroot/usr/lib64" "-L$tools/conda/lib" "-L$tools/static/lib"
     "-Wl,-rpath-link,$sysroot/lib64,--gc-sections" "-Wl,--disable-new-dtags,-rpath,'\$\$ORIGIN/../lib/ledgermq'")
 
 "$top/configure" --quiet --build=x86_64-linux-gnu --host="$arch-linux-gnu" --with-dygraphs="$tools/debian/usr/share/javascript/dygraphs" \
-    CC="$arch-linux-gnu-gcc" CFLAGS='-O2 -ffunction-sections -fdata-sections' CPPFLAGS="${cppflags[*]}" LDFLAGS="${ldflags[*]}" \
+    CC="$tools/cc" CFLAGS='-O2 -ffunction-sections -fdata-sections' CPPFLAGS="${cppflags[*]}" LDFLAGS="${ldflags[*]}" \
     CROSS_EMULATOR="$emulator" EVENT_LIBS=-levent PROTOBUF_C_LIBS=-lprotobuf-c LMDB_LIBS=-llmdb ZLIB_LIBS=-lz LZ4_LIBS=-llz4 \
     ZSTD_LIBS=-lzstd CRYPT_LIBS=-lcrypt OPENSSL_LIBS='-lssl -lcrypto' YAML_LIBS=-lyaml NGHTTP2_LIBS=-lnghttp2 \
     CHECK_LIBS='-lcheck_pic -lsubunit -lrt -lm -ldl' "$@"

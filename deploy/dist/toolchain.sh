@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Downloads what the release build of one architecture needs besides the compiler. It installs nothing on this machine.
+# Downloads what the release build of one architecture needs. It installs nothing on this machine.
 #
 #   deploy/dist/toolchain.sh x86_64|aarch64 DIR
 #
+#   DIR/cc        the compiler: for x86-64 conda-forge's GCC 16, in DIR/gcc; for ARM64 Debian's clang 22
 #   DIR/sysroot   glibc 2.28 and the kernel headers of the RHEL 8 family, from conda-forge
 #   DIR/conda     the shared libraries, which conda-forge builds for a glibc that old
 #   DIR/static    Debian's static libraries, whose archives name no version of glibc: small ones, and those of the client library
@@ -29,6 +30,19 @@ fetch_conda() {
     CONDA_OVERRIDE_GLIBC=2.28 "${create[@]}" --platform "$platform" --prefix "$dir/conda" --relocate-prefix /usr/lib/ledgermq \
         "sysroot_$platform=2.28" libdeflate libevent libnghttp2 libxcrypt lz4-c openssl=3 yaml zlib zstd "${more[@]}"
     ln -s "conda/$arch-conda-linux-gnu/sysroot" "$dir/sysroot"
+}
+
+fetch_gcc() {
+    "${create[@]}" --prefix "$dir/gcc" gcc_impl_linux-64=16 sysroot_linux-64=2.28
+    # This file would add DIR to the library path of every program. Without it, GCC follows its built-in rules.
+    rm "$dir"/gcc/lib/gcc/*/16.*.*/specs
+}
+
+# Debian's cross GCC is too old to compile the source, but clang uses its linker, start files and libgcc.
+write_compiler() {
+    local compiler=(clang-22 "--target=$arch-linux-gnu" --gcc-toolchain=/usr)
+    [[ $arch != x86_64 ]] || compiler=("$dir/gcc/bin/x86_64-conda-linux-gnu-gcc")
+    printf '#!/bin/sh\nexec %s "$@"\n' "${compiler[*]@Q}" | install /dev/stdin "$dir/cc"
 }
 
 # apt keeps its state in DIR, so that this machine need not know the architecture.
@@ -65,8 +79,10 @@ fetch_sources() {
     rm -r "$dir/apt"
 }
 
-rm -rf "${dir:?}"/{sysroot,conda,static,debian,debs,sources,built,qemu}
+rm -rf "${dir:?}"/{cc,gcc,sysroot,conda,static,debian,debs,sources,built,qemu}
 fetch_conda
+[[ $arch != x86_64 ]] || fetch_gcc
+write_compiler
 fetch_debian
 fetch_sources
 [[ $arch == x86_64 ]] || "${create[@]}" --prefix "$dir/qemu" "qemu-execve-$arch>=9"

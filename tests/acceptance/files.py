@@ -228,7 +228,7 @@ def store_moves(writer, reader, root):
     """The ARM64 programs are told that pages have 64 KiB, so the checkpoints' page size differs too."""
     preload = f"{root}/large_pages.so"
     headers = DIST / ARM / "toolchain/sysroot/usr/include"
-    output(f"{ARM}-linux-gnu-gcc", "-shared", "-fPIC", "-nostdlib", f"-I{headers}", "-o", preload, HELPERS / "large_pages.c")
+    output(DIST / ARM / "toolchain/cc", "-shared", "-fPIC", "-nostdlib", f"-I{headers}", "-o", preload, HELPERS / "large_pages.c")
     with mock.patch.dict(os.environ, QEMU_SET_ENV=f"LD_PRELOAD={preload}"):
         site = Installation(root, 1, version(writer, root)).start()
         features = [feature(site) for _, feature in stored.FEATURES if feature not in OF_THE_LIBRARY]

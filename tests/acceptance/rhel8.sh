@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
-# A root that has only what RHEL 8 has: glibc 2.28, bash 4.4, OpenSSL 1.1.1, Python 3.6 and GNU's tools, from conda-forge.
+# A root that has only what RHEL 8 has: glibc 2.28, bash 4.4, OpenSSL 1.1.1 and GNU's tools, from conda-forge.
 #
 #   rhel8.sh fetch                 downloads it into build/rhel8, unless it is there
 #   rhel8.sh install archive|rpm ROOT   copies it to ROOT, and installs that release file as the manual in MANUAL says
 #   rhel8.sh run ROOT COMMAND...   runs a command in it, with its own network and processes
 #
-# The tests and the wheel use /opt/python3.11, which RHEL 8 offers too; it is not in PATH. conda-forge lacks a few tools
-# that the tests need. Those come from this machine, with their libraries in /opt/lent, where no other program looks.
+# The tests, the wheel and the notification scripts need Python 3.15, which is in /opt/python with an OpenSSL of its own.
+# conda-forge lacks a few tools that the tests need. Those come from this machine, with their libraries in /opt/lent,
+# where no other program looks.
 set -euo pipefail
 top=$(cd "$(dirname "$0")/../.." && pwd)
 base=$top/build/rhel8 files=$top/build/dist/files
@@ -33,8 +34,8 @@ fetch() {
     local sysroot=$base/usr/x86_64-conda-linux-gnu/sysroot name
     ! cmp -s "$0" "$base/made-by" || return 0
     rm -rf "$base"
-    create /usr sysroot_linux-64=2.28 bash=4.4 openssl=1.1.1 python=3.6 coreutils curl diffutils findutils gawk grep gzip sed tar
-    create /opt/python3.11 python=3.11 openssl=1.1.1 pip util-linux
+    create /usr sysroot_linux-64=2.28 bash=4.4 openssl=1.1.1 coreutils curl diffutils findutils gawk grep gzip sed tar
+    create /opt/python python=3.15 pip util-linux
     mkdir -p "$base"/{dev,proc,run,root,mnt,files,etc,var/lib,usr/lib64,usr/local/{bin,lib}}
     install -d -m 1777 "$base"/{tmp,var/tmp}
     # The loader searches only this folder, so the libraries of conda-forge's tools are as good as absent.
@@ -43,7 +44,7 @@ fetch() {
     rm -r "${sysroot%/*}" "$base/usr/include"/*
     ln -s usr/{bin,sbin,lib,lib64} "$base"
     ln -s bash "$base/usr/bin/sh"
-    for name in flock mount nsenter umount unshare; do ln -s "/opt/python3.11/bin/$name" "$base/usr/bin"; done
+    for name in flock mount nsenter python3 umount unshare; do ln -s "/opt/python/bin/$name" "$base/usr/bin"; done
     for name in ip nft setpriv systemd-sysusers; do lend $name; done
     lend openssl openssl3
     echo root:x:0:0::/root:/bin/bash >"$base/etc/passwd"
@@ -68,9 +69,9 @@ install_release() {
     local root=$2 versions
     cp -a --reflink=auto "$base" "$root"
     # shellcheck disable=SC2016 # That root's bash expands these.
-    versions=$(run "$root" bash -c 'echo $(/lib64/libc.so.6 | head -n 1) bash $BASH_VERSION $(openssl version) $(python3 -V)')
+    versions=$(run "$root" bash -c 'echo $(/lib64/libc.so.6 | head -n 1) bash $BASH_VERSION $(openssl version)')
     echo "$versions"
-    [[ $versions == *"version 2.28"*"bash 4.4"*"OpenSSL 1.1.1"*"Python 3.6"* ]] || fail "these are not the versions of RHEL 8"
+    [[ $versions == *"version 2.28"*"bash 4.4"*"OpenSSL 1.1.1"* ]] || fail "these are not the versions of RHEL 8"
     case $1 in
     # conda-forge has no systemd; machines.sh has the services.
     archive) run "$root" bash -euxc "systemctl() { :; }; cd /files; $(documented sha256sum); $(documented 'tar -xf ledgermq-*-"')" ;;

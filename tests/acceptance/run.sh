@@ -37,7 +37,7 @@ on_rhel8() {
     part "RHEL 8, $1: installation" tests/acceptance/rhel8.sh install "$1" "$root"
     cp -r "$work/tests" "$root/opt"
     for test in "${@:3}"; do
-        part "RHEL 8, $1: ${test##*/}" tests/acceptance/rhel8.sh run "$root" env BIN="$2/bin" /opt/python3.11/bin/python3 "/opt/$test"
+        part "RHEL 8, $1: ${test##*/}" tests/acceptance/rhel8.sh run "$root" env BIN="$2/bin" python3 "/opt/$test"
     done
     rm -rf --one-file-system "$root"
 }

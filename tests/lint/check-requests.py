@@ -9,6 +9,7 @@ import tempfile
 import tree
 
 TABLE = "common/protocol/requests.def"
+COMPILER = os.environ.get("CC") or subprocess.check_output([os.path.join(tree.ROOT, "deploy/make/compiler.sh")], text=True)
 ROW = ["NEW_CODE", "32000", "NO_BROKER", "NO_NAMESERVER", "READS", "AUDIT_NOTHING", "NO_RESEND", "SUPER_ONLY"]
 
 
@@ -18,7 +19,7 @@ def compiles(columns):
         os.makedirs(os.path.join(folder, os.path.dirname(TABLE)))
         with open(os.path.join(folder, TABLE), "w", encoding="utf-8") as f:
             f.write(f'REQUEST({", ".join(columns)})\n#include "{os.path.join(tree.ROOT, TABLE)}"\n')
-        command = [*shlex.split(os.environ.get("CC", "cc")), "-std=c23", "-fsyntax-only", "-I", folder, "-I", tree.ROOT]
+        command = [*shlex.split(COMPILER), "-std=c23", "-fsyntax-only", "-I", folder, "-I", tree.ROOT]
         done = subprocess.run([*command, "common/protocol/codes.c"], cwd=tree.ROOT, capture_output=True, check=False)
         return done.returncode == 0
 

@@ -64,7 +64,7 @@ def build(root):
     Path("rows.def").write_text("text[0] = sum + 1;\n")  # What a function includes has no mutants.
     found = mutants.find("program.c", ["-std=c23"])
     Path("mutated.c").write_bytes(mutants.build_in("program.c", {mutant: number for number, mutant in enumerate(found)}))
-    subprocess.run(["cc", "-std=c23", "-D_GNU_SOURCE", "-w", f"-I{TOP}", "-o", "program", "mutated.c"], check=True)
+    subprocess.run(["clang-22", "-std=c23", "-D_GNU_SOURCE", "-w", f"-I{TOP}", "-o", "program", "mutated.c"], check=True)
     return [mutant.name.split(": ", 1)[1] for mutant in found]
 
 

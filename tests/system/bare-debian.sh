@@ -10,6 +10,7 @@
 #
 # The whole of `make check` takes long, so only root13 runs it: on Debian 13 and as an ordinary user, both unlike the run of CI itself.
 # UNIT_SHARE and SYSTEM_SHARE narrow it, as they do for make.
+# The tests need a newer Python than Debian's. After the README's commands, the machines get conda-forge's, by micromamba.
 # What is committed is tested. `.ci/run` runs this in two of its turns, `make check` does not: it needs Debian's packages.
 #
 # Each case has a root of its own, made by debootstrap, and everything runs in new mount, process and network namespaces: whatever was
@@ -44,6 +45,9 @@ if [ "${1:-}" != --inside ]; then
     trap finish EXIT
     trap 'exit 130' INT TERM HUP
     [ "$(df --output=avail -m "$work" | tail -n 1)" -gt $mib_needed ] || fail "$work: less than $mib_needed MiB free"
+
+    CONDA_OVERRIDE_GLIBC=2.36 micromamba create --quiet --yes --always-copy --override-channels --channel conda-forge \
+        --prefix "$work/python" --relocate-prefix /opt/python "python=$(cat "$top/.python-version")"
 
     mkfifo "$work/net-ready"
     unshare --mount --pid --uts --net --fork --kill-child "$0" --inside "$work" "$@" &
@@ -83,6 +87,7 @@ make_root() {
     rm -rf "$new"
     http_proxy=$proxy debootstrap --variant=minbase "${codename[$1]}" "$new" "$mirror"
     rm -rf "$new"/var/lib/apt/lists/* "$new"/var/cache/apt/archives/*.deb
+    echo "deb $security_mirror ${codename[$1]}-security main" >>"$new/etc/apt/sources.list"
     echo force-unsafe-io >"$new/etc/dpkg/dpkg.cfg.d/no-sync" # as in Debian's container images
     echo "nameserver $slirp_dns" >"$new/etc/resolv.conf"
     printf '127.0.0.1 localhost bare\n' | cat - /etc/hosts >"$new/etc/hosts"
@@ -109,7 +114,7 @@ machine() {
 }
 
 # as USER: runs the commands on standard input in a new login on the machine, and shows them; the first that fails ends it.
-# Warnings are errors, since no other test has the compiler of Debian 13.
+# Warnings are errors, since no other test has clang with the headers of Debian 13.
 as() {
     local home=/root
     [ "$1" = root ] || home=/home/$1
@@ -140,6 +145,14 @@ quick_start() {
     echo 'kill $! && wait $!'
 }
 
+# add_python USER: make names the Python that the tests need, and the machine gets it.
+add_python() {
+    echo "cd ledgermq && make check-lint" | as "$1" | tee "$work/shown" && { echo "an old Python was accepted"; return 1; }
+    must "Python $(committed .python-version) or newer"
+    cp -a "$work/python" "$root/opt"
+    ln -s /opt/python/bin/python3 "$root/usr/local/bin"
+}
+
 root13() {
     machine 13
     # The address in README.md leads to what is committed here.
@@ -168,6 +181,7 @@ root13() {
     } | as root | tee "$work/shown"
     must "hello, ledger"
     stage 13
+    add_python root
     # Root runs the lints in a clone that belongs to somebody else. That also installs the packages for the newcomer's `make check`.
     echo "useradd -m -s /bin/bash newcomer && chown -R newcomer: ledgermq && cd ledgermq && make check-lint" | as root
     echo "chown -R newcomer: ledgermq && chmod a+x ." | as root
@@ -179,7 +193,7 @@ root13() {
 
 user12() {
     machine 12
-    # Without optimization it builds much faster, and CI's own build optimizes with the same compiler.
+    # Without optimization it builds much faster. root13 optimizes with the same compiler, clang 22.
     environment=CFLAGS=-g
     echo 'apt-get update && apt-get install -y --no-install-recommends make && useradd -m -s /bin/bash newcomer' | as root
     mkdir "$root/home/newcomer/ledgermq"
@@ -193,6 +207,7 @@ user12() {
     must "console: http://127.0.0.1:8082"
     grep -x "hello, ledger" "$work/shown"
     stage 12
+    add_python newcomer
     echo "cd ledgermq && make check-lint" | as newcomer
 }
 

@@ -33,10 +33,10 @@ def environment(root):
     return os.path.join(root, "venv/bin/python")
 
 
-def installs_and_works(root, requirement):
+def installs_and_works(root, requirement, **env):
     python = environment(root)
     output(python, "-m", "pip", "install", "--no-index", "--no-cache-dir", requirement, cwd=root,
-           CFLAGS="-O0 -frecord-gcc-switches")
+           CFLAGS="-O0 -frecord-gcc-switches", **env)
     assert list(Path(root).glob("venv/lib/*/site-packages/ledgermq-*.dist-info/LICENSE"))
     start(root)
     assert output(python, "-c", ROUND_TRIP, cwd=root) == "hello\n"
@@ -52,12 +52,13 @@ def made(root, pattern):
 def pip_from_git(root):
     installs_and_works(root, f"git+file://{TOP}#subdirectory=client/python")
     (library,) = Path(root).glob("venv/lib/*/site-packages/ledgermq/libledgermq.so*")
-    has_analysis = "-fipa-modref" in subprocess.getoutput("cc --help=optimizers")
+    has_analysis = "-fipa-modref" in subprocess.getoutput(f"${{CC:-$({TOP}/deploy/make/compiler.sh)}} --help=optimizers")
     assert (b"-fno-ipa-modref" in library.read_bytes()) == has_analysis, "GCC 14.2 miscompiles with this analysis"
 
 
 def pip_from_sdist(root):
-    installs_and_works(root, made(root, ".tar.gz"))
+    """Debian's own GCC is too old, so the build must find clang 22 beside it."""
+    installs_and_works(root, made(root, ".tar.gz"), PATH="/usr/bin:/bin", CC="")
 
 
 def pip_from_wheel(root):
@@ -67,7 +68,11 @@ def pip_from_wheel(root):
 def pip_names_what_is_missing(root):
     command = [environment(root), "-m", "pip", "install", "--no-index", "--no-cache-dir", made(root, ".tar.gz")]
     Path(root, "lmdb.h").write_text("#error this machine has no LMDB\n")
-    for env, wanted in ({"CPPFLAGS": f"-I{root}"}, "apt-get install liblmdb-dev\n"), ({"CC": "no-compiler"}, "install gcc "):
+    for env, wanted in (
+        ({"CPPFLAGS": f"-I{root}"}, "apt-get install liblmdb-dev\n"),
+        ({"CC": "no-compiler"}, "apt-get install clang-22 "),
+        ({"CC": "/usr/bin/gcc"}, "needs GCC 16 or clang 22 for that. CC=/usr/bin/gcc is neither."),
+    ):
         done = subprocess.run(command, cwd=root, env=ENV | env, capture_output=True, text=True, check=False)
         assert done.returncode != 0 and wanted in done.stdout + done.stderr, done
 

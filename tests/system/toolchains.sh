@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Builds the source with toolchains that are not Debian's, and runs system tests on the programs.
+# Checks what configure says of other toolchains, and runs system tests on programs that are built with musl.
 #
 #   tests/system/toolchains.sh [CASE...]     all cases, or those named:
 #
 #   missing   configure names all that a bare musl with OpenSSL 1.1.1 lacks
-#   gcc8      GCC 8 and glibc 2.28, as in the RHEL 8 family, with the libraries of `make dist`
-#   musl      musl, with Debian's static libraries
+#   old       configure refuses a compiler that is too old, and finds a newer one beside it
+#   musl      musl, with the GCC of `make dist` and Debian's static libraries
 #
 # All but the broker's send path is built without optimization, which is quick and needs the largest stacks.
 set -euo pipefail
@@ -28,16 +28,21 @@ missing() {
     printf 'Name: OpenSSL\nDescription: that of RHEL 8\nVersion: 1.1.1k\n' >openssl.pc
     if PKG_CONFIG_PATH=$PWD "$top/configure" --quiet CC=musl-gcc CPPFLAGS=-I. 2>errors; then return 1; fi
     for what in sys/queue.h 'headers of Linux' 'openssl >= 3.0' 'headers of OpenSSL' libdeflate uthash.h; do grep -F "$what" errors; done
+    if grep -F GCC errors; then return 1; fi
 }
 
-gcc8() {
-    local cc=$top/$dir/gcc/bin/x86_64-conda-linux-gnu-gcc
-    make -s build/dist/x86_64/toolchain/complete
-    [[ -x $cc ]] || micromamba create --yes --override-channels --channel conda-forge --prefix "$top/$dir/gcc" \
-        gcc_impl_linux-64=8 sysroot_linux-64=2.28
-    ln -sfn "$top/build/dist/x86_64/toolchain" "$dir/toolchain"
-    deploy/dist/configure.sh x86_64 "$dir" CC="$cc -iwithprefix include-fixed" CFLAGS='-O0 -Werror=implicit-function-declaration'
-    build_and_test
+# The first compiler is Debian's own. The others pose as the last versions that are too old.
+old() {
+    local compiler
+    cd "$dir"
+    for compiler in /usr/bin/gcc "$REALGCC -U__GNUC__ -D__GNUC__=15" 'clang-22 -U__clang_major__ -D__clang_major__=21'; do
+        rm -f config.mk
+        if "$top/configure" --quiet CC="$compiler" 2>errors; then return 1; fi
+        grep -F 'GCC >= 16 or clang >= 22' errors
+        test ! -e config.mk
+    done
+    env -u CC PATH=/usr/bin:/bin "$top/configure" --quiet
+    grep -E '^CC *= *clang-22' config.mk
 }
 
 musl() {
@@ -60,8 +65,9 @@ musl() {
 }
 
 deploy/install-deps.sh build check musl
-make -s configure
-(($# > 0)) || set -- missing gcc8 musl
+make -s configure build/dist/x86_64/toolchain/complete
+export REALGCC=$top/build/dist/x86_64/toolchain/cc # musl-gcc calls it.
+(($# > 0)) || set -- missing old musl
 failed=0
 for name; do
     dir=build/toolchains/$name verdict=PASS

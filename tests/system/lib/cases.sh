@@ -7,13 +7,20 @@ fail() {
     exit 1
 }
 
-# Sets `release`, `mirror` and `proxy` to what apt uses on this machine.
+# mirror_of SUITE
 # shellcheck disable=SC2016 # apt expands these fields.
+mirror_of() {
+    apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
+        awk -v suite="$1" '$1 == suite && !found++ { print $2 }'
+}
+
+# Sets `release`, `mirror`, `security_mirror` and `proxy` to what apt uses on this machine.
+# Debian 12 has clang 22 only among its security updates.
 find_mirror() {
     release=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
-    mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' 'Created-By: Packages' |
-        awk -v release="$release" '$1 == release { print $2; exit }')
+    mirror=$(mirror_of "$release") security_mirror=$(mirror_of "$release-security")
     [ -n "$mirror" ] || fail "apt names no Debian mirror on this machine"
+    [ -n "$security_mirror" ] || fail "apt names no mirror of Debian's security updates on this machine"
     proxy=${http_proxy:-}
     [ -n "$proxy" ] || eval "$(apt-config shell proxy Acquire::http::Proxy)"
 }

@@ -3,7 +3,7 @@
 #
 # That script first defines `prepare CASE...`, which may download. It is then run again, in mount, process and network namespaces of
 # its own, without a way out: all containers end with it, however it ends. ROOTS=DIR keeps the base image in DIR for the next time.
-export LC_ALL=C PATH=/usr/bin:$PATH:/usr/sbin:/sbin # Debian's docker before any other
+export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 script=$(realpath "$0")
 top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
 cd "$top" || exit
@@ -26,7 +26,8 @@ make_base() {
     packages=$(awk '/^(build|image) / { print $2 }' deploy/install-deps.sh | paste -sd,)
     http_proxy=$proxy mmdebstrap --variant=minbase --include="$packages,systemd,systemd-sysv,dbus,rpm,haproxy" \
         --customize-hook='chroot "$1" systemctl disable haproxy' \
-        --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$work/base.tar" "$mirror" && mv "$work/base.tar" "$1"
+        --aptopt='Acquire::Check-Valid-Until "false"' "$release" "$work/base.tar" "$mirror" \
+        "deb $security_mirror $release-security main" && mv "$work/base.tar" "$1"
 }
 
 if [ "${1:-}" != --inside ]; then
@@ -72,7 +73,29 @@ mount -t tmpfs run /run
 ip link set lo up
 export BASE=ledgermq-base RUN_DIR=$work/run
 
-dockerd --data-root "$work/engine" --exec-root /run/docker --pidfile /run/docker.pid --cgroup-parent "/${work##*/}" >"$work/engine.log" 2>&1 &
+# This runs Debian's docker, whichever is first on PATH.
+# What a user types as `docker compose` is docker-compose 1 on Debian 12, and that has no --wait.
+mkdir "$work/bin"
+cat >"$work/bin/docker" <<'SHIM'
+#!/bin/bash
+[ "$1" = compose ] && ! /usr/bin/docker compose version >/dev/null 2>&1 || exec /usr/bin/docker "$@"
+shift
+args=() healthy=""
+for arg; do
+    if [ "$arg" = --wait ]; then healthy=wanted; else args+=("$arg"); fi
+done
+/usr/bin/docker-compose "${args[@]}" || exit
+SECONDS=0 # building the image does not count
+while [ -n "$healthy" ] && /usr/bin/docker ps --format '{{.Status}}' | grep -qv '(healthy)'; do
+    [ $SECONDS -lt 60 ] || exit 1
+    sleep 0.1
+done
+SHIM
+chmod +x "$work/bin/docker"
+export PATH=$work/bin:$PATH
+
+PATH=/usr/bin:$PATH dockerd --data-root "$work/engine" --exec-root /run/docker --pidfile /run/docker.pid \
+    --cgroup-parent "/${work##*/}" >"$work/engine.log" 2>&1 &
 until docker version >/dev/null 2>&1; do
     if [ $SECONDS -ge "$engine_s" ] || ! kill -0 $! 2>/dev/null; then
         # Not every kernel, and not every container in which this may run itself, lets an engine start.
@@ -86,26 +109,6 @@ until docker version >/dev/null 2>&1; do
     sleep 0.1
 done
 [ "$*" = dev ] || docker import "$BASE_TAR" $BASE >/dev/null
-
-# What a user types as `docker compose` is docker-compose 1 on Debian 12, and that has no --wait.
-mkdir "$work/bin"
-cat >"$work/bin/docker" <<'SHIM'
-#!/bin/bash
-[ "$1" = compose ] && ! /usr/bin/docker compose version >/dev/null 2>&1 || exec /usr/bin/docker "$@"
-shift
-args=() healthy=""
-for arg; do
-    if [ "$arg" = --wait ]; then healthy=wanted; else args+=("$arg"); fi
-done
-docker-compose "${args[@]}" || exit
-SECONDS=0 # building the image does not count
-while [ -n "$healthy" ] && /usr/bin/docker ps --format '{{.Status}}' | grep -qv '(healthy)'; do
-    [ $SECONDS -lt 60 ] || exit 1
-    sleep 0.1
-done
-SHIM
-chmod +x "$work/bin/docker"
-export PATH=$work/bin:$PATH
 
 # at_most WHAT VALUE MAX
 at_most() {
