@@ -30,12 +30,15 @@
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/durability.h"
+#include "common/protocol/full_topic.h"
 
 /* Each group that a message may still try gets an equal share of the time that is left, but at least a third. */
 #define ABSENT_ASK_MS 1000u /* Limits how often sends to a group that is down ask for the route. */
 #define SHARES_MAX    3u
 /* Sends that are forwarded ask for the route this often. */
 #define FORWARDED_ROUTE_MS 200u
+/* The text of a refusal leaves room for the name that client_fail_answer appends. */
+#define REFUSAL_TEXT_MAX (LMQ_ERROR_TEXT_MAX - sizeof " [LMQ_REFUSED SERVICE_NOT_AVAILABLE]" + 1)
 
 static void on_done(struct call *call, int err, const struct remoting_cmd *answer);
 static void on_written(struct call *call, int err, const struct remoting_cmd *answer);
@@ -455,6 +458,17 @@ static bool try_for_better(struct sending *s, int32_t code)
     return try_again(s, ERR_IO, 0);
 }
 
+/* The remark gets all the room, because it names the remedy. mqspool passes the response itself on. */
+static void fail_for_full_topic(struct sending *s, const struct remoting_cmd *answer)
+{
+    struct lmq_producer *p = s->producer;
+    char why[REFUSAL_TEXT_MAX];
+    call_explain(&s->call, 0, answer, why, sizeof why);
+    p->answer = answer;
+    fail_send(s, 0, answer->code, why);
+    p->answer = NULL;
+}
+
 static void on_done(struct call *call, int err, const struct remoting_cmd *answer)
 {
     struct sending *s = (struct sending *)call;
@@ -479,6 +493,10 @@ static void on_done(struct call *call, int err, const struct remoting_cmd *answe
         group_failed(s->group, s->begun_ms);
     if (denial_of(answer) == 0 && try_again(s, err, answer ? answer->code : 0))
         return;
+    if (says_topic_is_full(answer)) {
+        fail_for_full_topic(s, answer);
+        return;
+    }
     char why[LMQ_ERROR_TEXT_MAX];
     size_t len = (size_t)snprintf(why, sizeof why, "send to broker %.100s: ", s->broker);
     call_explain(call, err, answer, why + len, sizeof why - len);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/mem.h"
+#include "common/protocol/full_topic.h"
 
 #define TABLE_FIRST 256u
 /* In a frame whose header is binary: length 4, form and header length 4, code 2, language 1, version 2. */
@@ -73,6 +74,12 @@ void call_explain(const struct call *c, int err, const struct remoting_cmd *answ
 {
     const char *s = c->attempts == 1 ? "" : "s";
     const struct failure *last = &c->last;
+    if (says_topic_is_full(answer)) { /* The remark ends with a command, so a long one loses its beginning. */
+        size_t cut = answer->remark.len < size ? 0 : answer->remark.len - (size - sizeof "...");
+        snprintf(text, size, "%s%.*s", cut > 0 ? "..." : "", (int)(answer->remark.len - cut),
+                 answer->remark.len > 0 ? answer->remark.p + cut : "");
+        return;
+    }
     if (answer)
         snprintf(text, size, "answer %d after %u attempt%s: %.*s", answer->code, c->attempts, s,
                  (int)answer->remark.len, answer->remark.len > 0 ? answer->remark.p : "");

@@ -11,6 +11,7 @@
 #include "client/rpc/line_private.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/full_topic.h"
 #include "common/protocol/quota.h"
 
 #define LINE_OUT_MAX_BYTES   (256u * 1024 * 1024)
@@ -45,11 +46,26 @@ static void on_close(struct conn *conn, int why)
     line_lost_link(k, why == 0 ? "malformed answer" : conn_why_text(conn));
 }
 
-static bool is_temporary(const struct call *c, int32_t code)
+static bool is_temporary(const struct call *c, const struct remoting_cmd *answer)
 {
-    if (c->flags & CALL_ONCE)
+    if (c->flags & CALL_ONCE || says_topic_is_full(answer))
         return false;
-    return code == RC_SERVICE_NOT_AVAILABLE || (code == RC_SYSTEM_BUSY && !(c->flags & CALL_KEEP_BUSY));
+    return answer->code == RC_SERVICE_NOT_AVAILABLE ||
+           (answer->code == RC_SYSTEM_BUSY && !(c->flags & CALL_KEEP_BUSY));
+}
+
+/* If the call keeps its order, the broker refuses the rest of its chain too. Those calls come back before any leaves. */
+static void take_back_refused(struct line *l, struct call *c, const struct remoting_cmd *answer)
+{
+    line_take_back(l, c);
+    line_put_waiting(l, c);
+    if (!(c->flags & CALL_IN_ORDER))
+        return;
+    l->careful = true;
+    l->chain = l->chain % REMOTING_CHAIN_MAX + 1;
+    l->behind_full_topic |= says_topic_is_full(answer);
+    if (str_starts(answer->remark, REMARK_QUOTA) || says_topic_is_full(answer))
+        l->window = 1;
 }
 
 static void take_answer(struct link *k, const struct remoting_cmd *cmd)
@@ -59,7 +75,9 @@ static void take_answer(struct link *k, const struct remoting_cmd *cmd)
     k->answered_ms = loop_now_ms(l->loop);
     if (!c || c->via != k)
         return; /* it comes late: the call has moved to another replica, or is over */
-    if (!is_temporary(c, cmd->code)) {
+    if (!is_temporary(c, cmd)) {
+        if (says_topic_is_full(cmd))
+            take_back_refused(l, c, cmd);
         k->failed_ms = 0;
         if (c->flags & CALL_IN_ORDER || c->attempts > 1) /* others were never too much */
             l->rest_ms = LINE_PAUSE_MS;
@@ -70,15 +88,10 @@ static void take_answer(struct link *k, const struct remoting_cmd *cmd)
     }
     line_note_failure(k, cmd->code, cmd->remark);
     c->last = l->last;
-    line_take_back(l, c);
-    line_put_waiting(l, c);
-    if (c->flags & CALL_IN_ORDER) {
-        l->careful = true;
-        l->chain = l->chain % REMOTING_CHAIN_MAX + 1;
-        if (str_starts(cmd->remark, REMARK_QUOTA))
-            l->window = 1;
-    }
-    if (cmd->code == RC_SYSTEM_BUSY || k == l->leader) {
+    take_back_refused(l, c, cmd);
+    if (cmd->code == RC_SYSTEM_BUSY && c->flags & CALL_IN_ORDER && l->behind_full_topic) {
+        line_send_waiting(l);
+    } else if (cmd->code == RC_SYSTEM_BUSY || k == l->leader) {
         line_rest(l, k);
     } else {
         line_mark_failed(l, k);

@@ -12,6 +12,7 @@
  *
  * A refusal by a quota begins a slow start, as in TCP: each call that succeeds widens the window by one. Otherwise the
  * whole backlog would be sent and refused after every rest, and load the broker that the quota is meant to protect.
+ * The refusal of a full topic (common/protocol/full_topic.h) does the same, but ends its call without a rest.
  */
 #include <stdio.h>
 #include <sys/param.h>
@@ -138,6 +139,7 @@ void line_put_on(struct link *k, struct call *c)
     TAILQ_INSERT_TAIL(list_of(l, c), c, link_entry);
     if (c->flags & CALL_IN_ORDER) {
         turns_leave(&c->turn, k->way);
+        l->behind_full_topic = false;
         if (!(c->flags & CALL_ONEWAY))
             put_be32(c->frame->data + FLAG_AT,
                      l->chain << REMOTING_CHAIN_SHIFT | (c->attempts > 1 ? REMOTING_AGAIN : 0));

@@ -49,6 +49,7 @@ struct line {
     struct turns turns;       /* of all CALL_IN_ORDER */
     uint32_t chain;           /* of those that leave from now on, see remoting.h */
     bool careful;             /* one of them was refused, and none was taken since */
+    bool behind_full_topic;   /* Those in flight follow one whose topic is full: "busy" means no rest. */
     struct call *probe;       /* careful: the only one in flight, or NULL */
     uint64_t window;          /* The most of them in flight, or 0 if no quota has refused one. */
     struct failure last;      /* since the last good answer */

@@ -133,7 +133,7 @@ static void on_answer(struct call *call, int err, const struct remoting_cmd *ans
     struct barrier *b = g->barrier;
     g->line = NULL;
     g->awaited[0] = '\0';
-    if (err != 0 || spool_answer_passes(answer->code) || denial_of(answer) != 0)
+    if (err != 0 || spool_answer_passes(answer) || denial_of(answer) != 0)
         return;
     b->has_answer |= answer->code != RC_TOPIC_NOT_EXIST;
     b->is_ordered |= remoting_bool_or(answer, FIELD_IS_ORDERED, false);

@@ -44,6 +44,12 @@ static bool moves(const struct lane *l)
     return l->moved_ms != 0 && spooler_now_ms(l->slot->spooler) < l->moved_ms + MOVING_MS;
 }
 
+/* A send that may go to any queue can pass the lane. */
+static bool is_group_up(const struct lane *l)
+{
+    return moves(l) || l->awaits_full_topic;
+}
+
 static uint64_t bytes_in(const struct slot *slot)
 {
     uint64_t bytes = slot->kept_bytes;
@@ -226,15 +232,27 @@ static struct lane *lane_in_use(const struct spooler *sp, struct str name, bool 
 bool spooler_knows_down(const struct lmq_client *c, const char *broker)
 {
     const struct lane *l = lane_in_use(c->spooler, str_of(broker), false);
-    return (l && !moves(l)) || retired_is_known(c->spooler, broker);
+    return (l && !is_group_up(l)) || retired_is_known(c->spooler, broker);
+}
+
+static struct lane *own_twin(const struct lane *l)
+{
+    return lane_get(l->slot->spooler->own, str_of(l->files->name), l->files->unrouted);
 }
 
 void intake_note_moved(const struct lane *l, uint32_t messages)
 {
     struct spooler *sp = l->slot->spooler;
-    struct lane *own = lane_get(sp->own, str_of(l->files->name), l->files->unrouted);
+    struct lane *own = own_twin(l);
+    own->awaits_full_topic = false;
     own->moved_ms = messages > 0 ? spooler_now_ms(sp) : 0;
     own->credit = MIN(own->credit + messages, MIN(l->messages, LEAVE_PER_ENTRY * SPOOL_WINDOW));
+}
+
+void intake_note_full_topic(const struct lane *l)
+{
+    intake_note_moved(l, 0);
+    own_twin(l)->awaits_full_topic = true;
 }
 
 /* An older send of the same key may be on its way, and would be spooled later if it failed. That happens when a lane
@@ -290,7 +308,7 @@ void intake_review(struct lane *l)
         l->credit -= MIN(l->credit, LEAVE_PER_ENTRY * sending_messages(s));
         TAILQ_REMOVE(&l->held, s, link);
         write_routed(sp, s, l->files->unrouted,
-                     moves(l) ? "older messages wait in there" : "its broker group is away");
+                     is_group_up(l) ? "older messages wait in there" : "its broker group is away");
     }
 }
 
@@ -331,7 +349,7 @@ bool spooler_diverts(struct sending *s)
         l = lane_in_use(sp, str_of(s->broker), false);
     if (!l)
         l = lane_for_retirement(sp, s);
-    if (l && (ordered || !moves(l))) {
+    if (l && (ordered || !is_group_up(l))) {
         s->begun_ms = spooler_now_ms(sp);
         s->is_before_barrier = s->foreign && !l->files->unrouted;
         TAILQ_INSERT_TAIL(&l->held, s, link);
@@ -389,8 +407,7 @@ static void take_back_all(struct spooler *sp, struct sending *failed, const char
 bool spooler_takes_failed(struct sending *s, int err, const struct remoting_cmd *answer)
 {
     struct spooler *sp = s->producer->client->spooler;
-    if (err != 0 ? err == ERR_CLOSED
-                 : !answer || !spool_answer_passes(answer->code) || denial_of(answer) != 0) {
+    if (err != 0 ? err == ERR_CLOSED : !answer || !spool_answer_passes(answer) || denial_of(answer) != 0) {
         note_back(sp, s);
         if (answer && answer->code == RC_TOPIC_NOT_EXIST)
             layout_drop(sp->own, s->fields.topic.p, s->broker);

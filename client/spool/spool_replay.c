@@ -7,6 +7,8 @@
  * repetition: an earlier attempt, or an earlier owner of the spool, may have got through. A group that is read-only as
  * a whole counts as away. A single topic that is read-only would hold up the others, so its records are set aside.
  * A denial (denial.h) counts as away, since keys and rules get put right, until localSpoolGiveUp names the topic.
+ * The lane also waits for a full topic (full_topic.h). Its files keep one position, so records that passed would be sent
+ * again after a restart, when the broker may have deleted their first copies and cannot recognize them.
  *
  * A static topic's record goes to the group that owns its queue now, even if the topic was ordinary when it was
  * spooled. Records for different groups are never in flight together. For a retired group see spool_retired.c.
@@ -224,7 +226,7 @@ static bool says_read_only(const struct remoting_cmd *answer)
 /* The record is not at fault, however often this answer comes. */
 static bool is_worth_waiting(const struct replayed *p, const struct remoting_cmd *answer)
 {
-    return says_read_only(answer) ||
+    return says_read_only(answer) || says_topic_is_full(answer) ||
            (denial_of(answer) != 0 && !spooler_has_given_up(p->lane->slot->spooler, p->record.topic));
 }
 
@@ -234,7 +236,7 @@ static void take_refusal(struct replayed *p, int err, const struct remoting_cmd 
     struct spooler *sp = l->slot->spooler;
     char why[LMQ_ERROR_TEXT_MAX - 120];
     call_explain(&p->call, err, answer, why, sizeof why);
-    bool passes = answer && (spool_answer_passes(answer->code) || logical_wants_new_route(answer));
+    bool passes = answer && (spool_answer_passes(answer) || logical_wants_new_route(answer));
     if (answer && !is_worth_waiting(p, answer) && (!passes || ++l->errors > ERRORS_MAX)) {
         l->errors = 0;
         l->proven = !passes; /* the group is up: do not go on one by one */
@@ -248,7 +250,10 @@ static void take_refusal(struct replayed *p, int err, const struct remoting_cmd 
     take_back(l);
     l->proven = false;
     l->paused_until_ms = spooler_now_ms(sp) + (err == ERR_TIMEOUT ? 0 : PAUSE_MS);
-    intake_note_moved(l, 0);
+    if (says_topic_is_full(answer))
+        intake_note_full_topic(l);
+    else
+        intake_note_moved(l, 0);
 }
 
 static void on_answer(struct call *call, int err, const struct remoting_cmd *answer)

@@ -34,6 +34,7 @@
 #include "client/spool/store/note.h"
 #include "client/spool/store/store.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/full_topic.h"
 #include "common/runtime/worker.h"
 
 #define SPOOL_WINDOW 1024u /* records of one lane in flight */
@@ -93,6 +94,7 @@ struct lane {
     struct sending_list held; /* newer sends that wait in memory for the lane to drain */
     uint64_t moved_ms;        /* when a record has left it last; 0: the last attempt has failed */
     uint64_t credit;          /* messages that have left, and for which none has come in */
+    bool awaits_full_topic; /* The group is up, but has refused the last attempt because its topic is full. */
 
     struct barrier *barrier; /* spool_barrier.c; NULL unless the lane waits there */
 
@@ -171,10 +173,11 @@ static inline uint64_t spooler_now_ms(const struct spooler *sp)
     return loop_now_ms(sp->client->loop);
 }
 
-/* Answers after which the same request may succeed later. */
-static inline bool spool_answer_passes(int32_t code)
+/* Answers after which the same request may succeed later, and which are not about its topic alone. */
+static inline bool spool_answer_passes(const struct remoting_cmd *answer)
 {
-    return code == RC_SYSTEM_ERROR || code == RC_SYSTEM_BUSY || code == RC_SERVICE_NOT_AVAILABLE;
+    return answer->code == RC_SYSTEM_ERROR || answer->code == RC_SYSTEM_BUSY ||
+           (answer->code == RC_SERVICE_NOT_AVAILABLE && !says_topic_is_full(answer));
 }
 
 /* ---- spool_rounds.c ---- */
@@ -318,6 +321,8 @@ void barrier_release(struct lane *l);
 void intake_unrouted(struct sending *s, const char *why);
 /* So many messages have left this lane, of whatever slot. 0: an attempt has failed. */
 void intake_note_moved(const struct lane *l, uint32_t messages);
+/* An attempt has failed, and only because the record's topic is full. */
+void intake_note_full_topic(const struct lane *l);
 /* Let go the held sends whose turn or time has come. */
 void intake_review(struct lane *l);
 /* Returns true if all held sends of the lane can choose their queues anew. */

@@ -16,7 +16,7 @@ struct lmq_producer {
     struct flow *flows;                /* [loop] by queue, see ordering.h */
     uint32_t batch_count;              /* [loop] */
     uint64_t begun, flushed;           /* [loop] sends so far; and when lmq_producer_flush was called last */
-    const struct remoting_cmd *answer; /* [loop] in the callback of a stored send: the broker's; else NULL */
+    const struct remoting_cmd *answer; /* [loop] in the callback of a stored send, or for a full topic */
     pthread_mutex_t mutex;             /* guards all below */
     pthread_cond_t room;
     struct uniq uniq;

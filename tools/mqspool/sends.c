@@ -20,6 +20,7 @@
 #include "common/protocol/batch_properties.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/compressed_batch.h"
+#include "common/protocol/full_topic.h"
 #include "common/protocol/send_header.h"
 #include "common/protocol/unsupported.h"
 #include "tools/mqspool/passage.h"
@@ -338,14 +339,14 @@ static void finish(struct taken *t, const struct remoting_cmd *answer, const lmq
     struct reply_to later = t->reply;
     later.send = keep_response;
     later.arg = t;
-    if (error)
-        reply_code(&later, code_of(error), "mqspool: %s", error->text);
-    else if (answer)
+    if (answer)
         reply_as_broker(&later, answer);
+    else if (error)
+        reply_code(&later, code_of(error), "mqspool: %s", error->text);
     else
         reply_spooled(&later, t->queue_id);
     m->counters.refused += error != NULL;
-    m->counters.forwarded += answer != NULL;
+    m->counters.forwarded += answer && !error;
     t->guest->send_bytes -= t->bytes;
     m->send_bytes -= t->bytes;
     bool records_key = t->keyed && !error && !may_be_retried(t);
@@ -373,7 +374,9 @@ static void on_sent(void *arg, const lmq_send_result *result, const lmq_error *e
     (void)result;
     struct taken *t = arg;
     struct mqspool *m = t->guest->m;
-    const struct remoting_cmd *answer = error ? NULL : m->producer->answer;
+    const struct remoting_cmd *answer = m->producer->answer;
+    if (error && !says_topic_is_full(answer))
+        answer = NULL;
     uint32_t wait_ms = error || answer || m->ending ? 0 : epochs_settling_ms(m->client->spooler, t->topic);
     if (wait_ms == 0) {
         finish(t, answer, error);

@@ -48,8 +48,8 @@ static bool is_within_limits(struct send *s)
     const char *why =
         retention_holders(s->sending->retention, s->in.topic, &s->req->client, s->req->frame.len);
     if (why)
-        return send_refuse(s, RC_SERVICE_NOT_AVAILABLE,
-                           "service not available now: the log is full of unread messages, held by %s", why);
+        return send_refuse_full_topic(
+            s, "service not available now: the log is full of unread messages, held by %s", why);
     if (disk_space_is_short(s->sending->disk_space, &why))
         return send_refuse(s, RC_SERVICE_NOT_AVAILABLE,
                            "service not available now: the broker's disk is full: %s", why);
@@ -365,9 +365,9 @@ static void send_one(struct send *s)
     if (s->topic->static_topic && !fits_static_topic(s, &known, waits))
         return;
     if (half && !disk_space_takes_half(s->sending->disk_space)) {
-        (void)send_refuse(s, RC_SERVICE_NOT_AVAILABLE,
-                          "service not available now: undecided transactions take an eighth of the broker's "
-                          "disk. mqadmin txList shows the producers that have to decide them");
+        (void)send_refuse_full_topic(
+            s, "service not available now: undecided transactions take an eighth of the broker's "
+               "disk. mqadmin txList shows the producers that have to decide them");
         return;
     }
     apply_priority(s, &known, waits);

@@ -11,10 +11,19 @@
 #include "broker/pipeline/message/unique.h"
 #include "broker/pipeline/request/gate.h"
 #include "common/protocol/copies.h"
+#include "common/protocol/full_topic.h"
 #include "common/protocol/unsupported.h"
 
 /* The properties that send_complete_properties adds take at most this much. */
 #define BROKER_PROPERTIES_BYTES 288u
+
+static bool note_refusal(const struct send *s, int32_t code)
+{
+    if (code == RC_SERVICE_NOT_AVAILABLE)
+        gate_refused(s->req->kept);
+    metric_add(&s->f->counters->send_refused, 1);
+    return false;
+}
 
 bool send_refuse(const struct send *s, int32_t code, const char *fmt, ...)
 {
@@ -24,10 +33,23 @@ bool send_refuse(const struct send *s, int32_t code, const char *fmt, ...)
     vsnprintf(text, sizeof text, fmt, args);
     va_end(args);
     reply_code(&s->req->reply, code, "%s", text);
-    if (code == RC_SERVICE_NOT_AVAILABLE)
-        gate_refused(s->req->kept);
-    metric_add(&s->f->counters->send_refused, 1);
-    return false;
+    return note_refusal(s, code);
+}
+
+bool send_refuse_full_topic(const struct send *s, const char *fmt, ...)
+{
+    char text[ERR_TEXT_MAX];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    if (s->req->reply.refuse) /* That protocol has no fields. */
+        return send_refuse(s, RC_SERVICE_NOT_AVAILABLE, "%s", text);
+    struct remoting_out out;
+    reply_begin(&s->req->reply, &out, RC_SERVICE_NOT_AVAILABLE, str_of(text));
+    remoting_put_bool(&out, FIELD_TOPIC_FULL, true);
+    reply_out(&s->req->reply, &out, NULL);
+    return note_refusal(s, RC_SERVICE_NOT_AVAILABLE);
 }
 
 void send_refuse_size(const struct send *s)

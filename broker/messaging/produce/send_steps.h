@@ -39,6 +39,8 @@ struct send {
 
 /* Returns false, as do all checks of a send when they have refused the request. */
 PRINTF_LIKE(3, 4) bool send_refuse(const struct send *s, int32_t code, const char *fmt, ...);
+/* The same with the code and the field of common/protocol/full_topic.h. */
+PRINTF_LIKE(2, 3) bool send_refuse_full_topic(const struct send *s, const char *fmt, ...);
 /* Refuses a message whose topic, properties or body are over their limits. */
 void send_refuse_size(const struct send *s);
 /* Raises s->durability to the class that this message asks for. */

@@ -41,7 +41,7 @@ static int check_queue(struct sparing *s, const struct topic *t, dl_pos_t positi
     return rc == 0 && from < end ? ERR_BUSY : rc;
 }
 
-/* Only the deletion of the log finds the topics of a plain light queue's messages. Until then any topic may have them. */
+/* Only the log's deletion finds the topics of a plain light queue's messages. Until then any topic may have them. */
 static dl_pos_t light_from(const struct sparing *s, const struct topic *t)
 {
     return MIN(owed_light_from(&s->owed, t), s->owed.plain_local_from);

@@ -7,12 +7,13 @@ from contextlib import contextmanager
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from archives import SEND_BACK, Unarchived, bounds, make_topic
-from brokers import HEARTBEAT, SEND, WAIT_S, messages, refusal, run, until
+from brokers import HEARTBEAT, SEND, WAIT_S, Client, messages, refusal, run, until
 from disks import Disk, may_mount
 from hang_guard import guard
 from library_client import send_fields
 from owing import BODIES, bodies, commit, losses, read, send_all, subscribe
 from selection import long_case
+from spooled_cluster import NAMESRV, SPOOL, route, start_daemon
 
 DISK_MIB, FULL = 48, 14
 END_TRANSACTION, PREPARED, COMMIT = 37, 4, 8
@@ -139,6 +140,28 @@ def undecided_transactions_leave_room_to_decide_them(root):
         assert len(read(client, "Orders")) == len(sent)
 
 
+def mqspool_passes_the_refusal_on_and_holds_up_no_other_topic(root):
+    """The sends are in flight together, so the broker also refuses those behind each refused one."""
+    start_daemon(root, "mqnamesrv", NAMESRV, kvConfigPath=f"{root}/kv.json")
+    namesrv = {"namesrvAddr": f"127.0.0.1:{NAMESRV}"}
+    with on_small_disk(root, **namesrv) as group:
+        subscribe(group.client, "billing", "Orders")
+        make_topic(group.client, "Other", queues=1)
+        spool = start_daemon(root, "mqspool", SPOOL, dataDir=f"{root}/spool", spoolAfterMs=10000, **namesrv)
+        count, remark = fill(group.client, "Orders")
+        pass_through(group.client, 1)
+        (port,) = until(lambda: route(spool, "Orders") and route(spool, "Other"), "mqspool knows the routes").values()
+        application, sent = Client(port), [b"%d" % number for number in range(100)]
+        for body in sent:
+            application.send(SEND, send_fields("Orders"), body)
+            application.send(SEND, send_fields("Other"), body)
+        responses = [application.receive()[0] for _ in range(2 * len(sent))]
+        refused = [(r["code"], r["remark"], r["extFields"]) for r in responses if r["code"] != 0]
+        assert refused == [(FULL, remark, {"lmqTopicFull": "true"})] * len(sent), refused[:3]
+        assert all(r.get("remark") != "spooled" for r in responses)
+        assert bodies(group.client, "Other") == sent and bounds(group.client, "Orders")[1] == count
+
+
 @long_case
 def other_topics_go_on_in_the_rest_of_the_disk(root):
     """Their messages lie behind all that is owed, so the whole log is carried to free them."""
@@ -181,7 +204,8 @@ def a_trial_group_gives_way(root):
 
 TESTS = (a_stopped_group_stops_nobody, the_topic_that_fills_the_disk_is_refused,
          dead_letters_that_fill_the_disk_stop_their_source, undecided_transactions_leave_room_to_decide_them,
-         other_topics_go_on_in_the_rest_of_the_disk, a_holder_that_must_send_before_it_commits_can, a_trial_group_gives_way)
+         mqspool_passes_the_refusal_on_and_holds_up_no_other_topic, other_topics_go_on_in_the_rest_of_the_disk,
+         a_holder_that_must_send_before_it_commits_can, a_trial_group_gives_way)
 
 if __name__ == "__main__":
     if not may_mount():

@@ -11,6 +11,7 @@
 #include "client/producer/sending.h"
 #include "client/spool/store/reader.h"
 #include "common/base/clock.h"
+#include "common/protocol/full_topic.h"
 #include "tests/lib/hang_guard.h"
 #include "tests/lib/scratch.h"
 #include "tests/unit/client/mock.h"
@@ -45,6 +46,7 @@ static atomic_bool b_is_down;                 /* the nameserver lists it as abse
 static atomic_bool only_on_b;                 /* so is topic T */
 static atomic_int route_questions;            /* that have come */
 static const char *_Atomic remark;            /* with `answers`, or NULL */
+static atomic_bool says_full;                 /* with `answers`: the topic is full */
 static atomic_int slow_ms;                    /* so long it takes to store a message */
 static atomic_int attempts;                   /* sends that have come */
 /* What the brokers have stored: the letter of each message, and a batch in brackets. */
@@ -111,6 +113,8 @@ static inline int32_t answer_send(struct mock *m, struct remoting_out *out, stru
     attempts++;
     if (remark)
         out->remark = str_of(remark);
+    if (says_full && answers[m - brokers] == RC_SERVICE_NOT_AVAILABLE)
+        remoting_put_bool(out, FIELD_TOPIC_FULL, true);
     if (answers[m - brokers] != 0)
         return answers[m - brokers];
     if (m->cmd.body.p[0] == picky_letter) {

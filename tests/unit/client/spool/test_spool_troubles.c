@@ -53,6 +53,57 @@ START_TEST(the_replay_waits_for_a_group_that_the_routes_have_closed)
 }
 END_TEST
 
+/* ---- a topic whose unread messages fill the disk ---- */
+
+#define REMEDY "mqadmin group reset billing --topic T --to end"
+
+static void fill_topic_on_a(const char *text)
+{
+    remark = text;
+    says_full = true;
+    answers[0] = RC_SERVICE_NOT_AVAILABLE;
+}
+
+/* The second remark is too long for an error's text. */
+START_TEST(a_send_to_a_full_topic_fails_at_once_with_the_remedy)
+{
+    static char text[LMQ_ERROR_TEXT_MAX];
+    snprintf(text, sizeof text, "%0*d " REMEDY, _i == 0 ? 200 : 270, 0);
+    fill_topic_on_a(text);
+    ck_assert_int_eq(send_letter('x', "0", 3000), LMQ_REFUSED);
+    ck_assert_int_eq(error.answer, RC_SERVICE_NOT_AVAILABLE);
+    ck_assert_msg(strstr(error.text, _i == 0 ? text : REMEDY), "%s", error.text);
+    ck_assert_int_eq(attempts, 1);
+    answers[0] = 0;
+    ck_assert_int_eq(send_letter('y', "0", 0), LMQ_SEND_OK);
+    ck_assert(has(0, "y") && counters().spooled == 0);
+}
+END_TEST
+
+START_TEST(a_send_without_a_queue_leaves_the_group_whose_topic_is_full)
+{
+    fill_topic_on_a(REMEDY);
+    for (const char *letter = "wxyz"; *letter != '\0'; letter++)
+        ck_assert_int_eq(send_letter(*letter, NULL, 0), LMQ_SEND_OK);
+    ck_assert(attempts > 4 && has(1, "wxyz"));
+}
+END_TEST
+
+START_TEST(the_replay_waits_for_a_full_topic_whose_group_counts_as_up)
+{
+    spool_for(0, "xy");
+    fill_topic_on_a(REMEDY);
+    int before = attempts;
+    WAIT_UNTIL(attempts >= before + 3 || counters().set_aside > 0);
+    ck_assert_int_eq(send_letter('z', "0", 0), LMQ_SEND_SPOOLED);
+    answers[1] = RC_SERVICE_NOT_AVAILABLE;
+    ck_assert_int_eq(send_letter('u', NULL, 3000), LMQ_REFUSED); /* Both groups were asked. */
+    ck_assert_int_eq(counters().set_aside, 0);
+    drain();
+    ck_assert(has(0, "xyz") && has(1, ""));
+}
+END_TEST
+
 /* ---- what a broker would refuse later ---- */
 
 /* The library adds 42 bytes for the id; "p" and its separators take 3. */
@@ -236,6 +287,9 @@ int main(void)
     tcase_add_loop_test(t, the_replay_waits_for_a_broker_that_is_read_only, 0, 2);
     tcase_add_test(t, a_topic_that_is_read_only_holds_up_no_other);
     tcase_add_test(t, the_replay_waits_for_a_group_that_the_routes_have_closed);
+    tcase_add_loop_test(t, a_send_to_a_full_topic_fails_at_once_with_the_remedy, 0, 2);
+    tcase_add_test(t, a_send_without_a_queue_leaves_the_group_whose_topic_is_full);
+    tcase_add_test(t, the_replay_waits_for_a_full_topic_whose_group_counts_as_up);
     tcase_add_loop_test(t, properties_that_no_broker_takes_are_not_spooled, 0, 2);
     tcase_add_test(t, the_spool_works_again_when_there_are_descriptors);
     tcase_add_loop_test(t, a_send_is_spooled_or_refused_whichever_open_fails, 0, 7);

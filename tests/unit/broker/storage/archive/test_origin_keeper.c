@@ -17,7 +17,6 @@ static struct model {
     uint32_t proposals;
     uint64_t proposed_writer;
     proposed_fn done;
-
     char no_origin[1];
     struct archive_settings settings;
     struct front front;
