@@ -51,7 +51,7 @@ def what_was_spared_expires_when_it_is_read(root):
     assert read(group.client, "Orders")[len(BODIES) - 1] == BODIES[-1]
     commit(group.client, "billing", "Orders", len(BODIES))
     let_all_expire(group)
-    until(lambda: not read(group.client, "Orders"), "they expire")
+    until(lambda: bounds(group.client, "Orders")[0] == len(BODIES), "they expire")
 
 
 def a_light_queue_is_spared_while_the_log_has_it_too(root):

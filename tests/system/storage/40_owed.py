@@ -221,14 +221,15 @@ def a_topics_own_retention_is_a_hard_limit(root):
     client.put("Short", b"newer")
     assert len(read(client, "Short")) == len(BODIES) + 1
     group.pass_time(8)
-    until(lambda: read(client, "Short") == {len(BODIES): b"newer"}, "the older ones expire, although the log stays")
+    until(lambda: bounds(client, "Short")[0] > 0, "the older ones expire, although the log stays")
+    assert read(client, "Short") == {len(BODIES): b"newer"}
     assert refusal(client.call, PULL, pull_fields("Short", 0, 0, group="billing")).code == OFFSET_MOVED
     until(lambda: losses(group) == {"billing": len(BODIES)}, "the loss is counted")
     group.pass_time(29 * DAY)
     turn_over(group)
     assert read(client, "Long") == ALL and not read(client, "Short")
     group.pass_time(2 * DAY)
-    until(lambda: not read(client, "Long"), "the longer retention ends")
+    until(lambda: bounds(client, "Long")[0] == len(BODIES), "the longer retention ends")
     turn_over(group)
     assert carried_bytes(group) == 0
 
