@@ -81,7 +81,9 @@ def values(root):
     client.call(SETTINGS_PUT, body=b"metricsSeriesMax=1")
     least = Page(leader)
     assert least.states() == {"gone": "nobody"}
-    assert least.by("broker", "ledgermq_metrics_left_out") == {"broker-s": len(main.rows) - len(least.rows)}
+    # The series of holders come and go with retention's surveys.
+    before, after = (sum(not name.startswith("ledgermq_holder_") for name, _, _ in page.rows) for page in (main, least))
+    assert least.by("broker", "ledgermq_metrics_left_out") == {"broker-s": before - after}
 
 
 def impatient_askers(root):

@@ -142,7 +142,7 @@ def reports_of_retention_are_text(root):
     until(replica.start().ready, "the broker is ready")
     client = leave_unread(2)
     until(lambda: logged in [(topic, group, count) for _, group, topic, count, _ in listed("owedHolders")], "it is owed")
-    assert f'{labels},kind="group"}} 1\n' in replica.get("/metrics")[1]
+    assert f'{labels},kind="reader"}} 1\n' in replica.get("/metrics")[1]
 
 
 @long_case
