@@ -69,7 +69,7 @@ mutate   llvm-22                cmd llvm-cov-22
 docs     mkdocs                 cmd mkdocs
 docs     python3-pymdownx       py  pymdownx
 abi      abigail-tools          cmd abidiff
-lint     clang-tidy-19          cmd clang-tidy-19
+lint     clang-tidy-22          cmd clang-tidy-22
 lint     shellcheck             cmd shellcheck
 lint     python3-venv           has venv
 lint     Go                     min 1.27 go version

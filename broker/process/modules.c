@@ -16,10 +16,12 @@
 #define USE(name)     start_##name(m)
 #define WITH(name)    .name = USE(name)
 #define NEW(tag, ...) ((struct tag *)mem_copy(&(struct tag){__VA_ARGS__}, sizeof(struct tag)))
+/* NOLINTBEGIN(bugprone-branch-clone): a module may do the same for several events. */
 #define ON(name, ...)  \
     case EVENT_##name: \
         __VA_ARGS__;   \
         break;
+/* NOLINTEND(bugprone-branch-clone) */
 
 static struct timer *start_seconds(struct modules *m);
 

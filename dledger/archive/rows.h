@@ -15,6 +15,7 @@ struct rows {
     uint32_t count, cap, columns;
 };
 
+/* NOLINTNEXTLINE(cert-arr39-c): a row may be a single uint64_t. */
 #define ROWS_OF(type) ((struct rows){.columns = sizeof(type) / sizeof(uint64_t)})
 
 static inline void *rows_at(const struct rows *r, uint32_t index)

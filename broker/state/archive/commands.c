@@ -329,6 +329,7 @@ static uint64_t digest(const struct state *s)
 const struct table archive_table = {
     .letter = 'A',
     .name = "archive",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_ARCHIVE_BEGIN, LEVEL_ARCHIVE, COMMAND(archive_begin), false, apply_begin},
                  {CMD_ARCHIVE_PROGRESS, LEVEL_ARCHIVE, COMMAND(archive_progress), false, apply_progress},
                  {CMD_ARCHIVE_APPEND, LEVEL_ARCHIVE, COMMAND(archive_append), false, apply_append},

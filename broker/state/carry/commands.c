@@ -150,6 +150,7 @@ static uint64_t digest(const struct state *s)
 const struct table carried_table = {
     .letter = CARRIED_TOPICS_LETTER,
     .name = "carried topics",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_TOPICS_TRIM, LEVEL_OWED, COMMAND(topics_trim), false, apply_trim},
                  {CMD_LOG_CARRY, LEVEL_OWED, COMMAND(log_carry), false, apply_carry}},
     .numbers = "4",

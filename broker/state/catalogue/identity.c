@@ -113,6 +113,7 @@ static uint64_t digest(const struct state *s)
 const struct table identity_table = {
     .letter = 'I',
     .name = "cluster's id",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_CLUSTER_ID_PUT, LEVEL_IDENTITY, COMMAND(cluster_id_put), false, apply_id},
                  {CMD_HISTORY_CONFIRM, LEVEL_IDENTITY, COMMAND(history_confirm), false, apply_confirm},
                  {CMD_NAMESERVERS_ADD, LEVEL_IDENTITY, COMMAND(nameservers_add), false, apply_nameservers}},

@@ -364,6 +364,7 @@ const uint8_t *state_lease_outcomes(const struct state *s)
 const struct table lease_queues_table = {
     .letter = LEASE_QUEUES_LETTER,
     .name = "POP cursors",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_LEASE_STEPS, LEVEL_POP, COMMAND(lease_steps), false, apply_steps},
                  {CMD_LEASE_DEAD_LETTER, LEVEL_POP, COMMAND(lease_dead_letter), true, apply_dead_letter}},
     .numbers = "42",

@@ -125,6 +125,7 @@ static void release(struct state *s)
 const struct table pop_filters_table = {
     .letter = 'F',
     .name = "POP filters",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_POP_FILTERS_PUT, LEVEL_READERS, COMMAND(pop_filters_put), false, apply_put}},
     .load = load,
     .digest = digest,

@@ -335,6 +335,7 @@ static void release(struct state *s)
 const struct table lite_subscriptions_table = {
     .letter = SUBSCRIPTION_LETTER,
     .name = "lite subscriptions",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_LITE_SUBSCRIBE, LEVEL_POP, COMMAND(lite_subscribe), false, apply_subscribe}},
     .load = load,
     .digest = digest,

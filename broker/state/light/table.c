@@ -115,6 +115,7 @@ static void release(struct state *s)
 const struct table light_table = {
     .letter = LIGHT_LETTER,
     .name = "light queues",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_LITE_POP, LEVEL_POP, COMMAND(lite_pop), false, lite_apply_pop},
                  {CMD_LITE_ACK, LEVEL_POP, COMMAND(lite_ack), true, lite_apply_ack},
                  {CMD_LIGHT_OFFSET, LEVEL_POP, COMMAND(light_offset), false, light_apply_offset},

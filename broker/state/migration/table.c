@@ -281,6 +281,7 @@ static void apply_append(struct state *s, const struct entry *e, const ProtobufC
 const struct table migration_table = {
     .letter = 'M',
     .name = "migration",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_MIGRATION_CHANGE, LEVEL_MIGRATION, COMMAND(migration_change), false, apply_change},
                  {CMD_MIGRATION_APPEND, LEVEL_MIGRATION, COMMAND(migration_append), true, apply_append}},
     .load = load,

@@ -135,6 +135,7 @@ static void release(struct state *s)
 const struct table quotas_table = {
     .letter = 'Q',
     .name = "quotas",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_QUOTA_PUT, LEVEL_QUOTAS, COMMAND(quota_put), false, apply_put}},
     .load = load,
     .digest = digest,

@@ -114,6 +114,7 @@ static uint64_t digest(const struct state *s)
 const struct table history_change_table = {
     .letter = 'H',
     .name = "change of history",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_HISTORY_CHANGE, LEVEL_READERS, COMMAND(history_change), false, apply_change}},
     .load = load,
     .digest = digest,

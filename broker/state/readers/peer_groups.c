@@ -86,6 +86,7 @@ static void release(struct state *s)
 const struct table peer_groups_table = {
     .letter = PEER_GROUPS_LETTER,
     .name = "other broker groups",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_PEER_GROUP_PUT, LEVEL_READERS, COMMAND(peer_group_put), false, apply_put}},
     .load = load,
     .digest = digest,

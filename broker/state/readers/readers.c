@@ -447,6 +447,7 @@ static void release(struct state *s)
 const struct table readers_table = {
     .letter = 'R',
     .name = "readers",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_READERS_CHANGE, LEVEL_READERS, COMMAND(readers_change), false, apply_changes}},
     .load = load,
     .digest = digest,

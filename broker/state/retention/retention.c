@@ -101,6 +101,7 @@ static void release(struct state *s)
 const struct table retention_table = {
     .letter = 'K',
     .name = "retention clock",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_RETENTION_TICK, LEVEL_RETENTION, COMMAND(retention_tick), false, apply_tick}},
     .load = load,
     .digest = digest,

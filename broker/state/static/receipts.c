@@ -85,6 +85,7 @@ static void release(struct state *s)
 const struct table receipts_table = {
     .letter = 'X',
     .name = "outbox receipts",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_OUTBOX_RECEIPT, LEVEL_CATALOGUE, COMMAND(outbox_receipt), false, apply_receipt}},
     .load = load,
     .digest = digest,

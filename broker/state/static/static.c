@@ -334,6 +334,7 @@ static void release(struct state *s)
 const struct table static_topics_table = {
     .letter = 'Z',
     .name = "static topics",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_STATIC_PUT, LEVEL_STATIC, COMMAND(static_put), false, apply_put}},
     .load = load,
     .digest = digest,

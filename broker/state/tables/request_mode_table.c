@@ -111,6 +111,7 @@ static void release(struct state *s)
 const struct table request_modes_table = {
     .letter = 'z',
     .name = "request modes",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_REQUEST_MODE_PUT, LEVEL_POP, COMMAND(request_mode_put), false, apply_put}},
     .load = load,
     .digest = digest,

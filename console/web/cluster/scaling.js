@@ -12,7 +12,7 @@ import {t} from '../parts/words.js';
 
 /**
  * A row of /cluster/scaling.
- * @typedef {{broker: string, phase?: keyof TONES, error?: string, nextSteps?: number, outlook?: object}} Row
+ * @typedef {{broker: string, phase?: keyof typeof TONES, error?: string, nextSteps?: number, outlook?: object}} Row
  */
 
 const TONES = {active: 'good', moving: 'info', closed: 'info', cancelling: 'info', retired: 'plain'};

@@ -94,6 +94,7 @@ static void obey(char *rest)
 /* One thread does everything, so no request is half done when a command comes. */
 static void serve(struct fuse_session *session)
 {
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): the enum is a set of flags. */
     struct fuse_buf request = {0};
     for (;;) {
         int64_t wait_us = device_complete_syncs();

@@ -33,4 +33,8 @@ Checks:
 CheckOptions:
   # `if (strcmp(a, b))` and `if (!memcmp(a, b, n))` are this project's way to compare.
   bugprone-suspicious-string-compare.WarnOnImplicitComparison: false
+# protoc-c writes these headers.
+ExcludeHeaderFilterRegex: '\.pb-c\.h$'
+# The analyzer of clang 22 knows only the older built-in behind va_start, and would call every va_list uninitialized.
+ExtraArgs: ['-D__builtin_c23_va_start(list,...)=__builtin_va_start(list,0)']
 WarningsAsErrors: '*'

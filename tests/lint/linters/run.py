@@ -76,6 +76,15 @@ def without_exempt(output: str, start: str) -> str:
     return kept
 
 
+def without_empty_arrays(output: str) -> str:
+    """Drops the overruns of the one item that mem.h allocates for an empty array.
+
+    The analyzer assumes that a count is 0, or wraps to it, and then fills the array from a list of unknown length.
+    """
+    findings = re.split(r"(?m)^(?=.+:\d+:\d+: error: )", output)
+    return "".join(text for text in findings if not re.search(r"note: Access of the heap area .* holds only a single ", text))
+
+
 def unchanged_since(commit: str) -> set[str]:
     """Returns the files that are the same as in this commit. A tree without that commit has none."""
 
@@ -100,10 +109,12 @@ def clang_tidy(files: list[str]) -> str:
     def one(name: str) -> str:
         analyzer = [] if name in deep else NO_ANALYZER if name in unchanged else SHALLOW
         options = ["--quiet", f"--config-file={HERE / 'clang-tidy.yaml'}", *analyzer]
-        output = call("clang-tidy-19", *options, name, "--", "-xc", *flags)
+        output = call("clang-tidy-22", *options, name, "--", "-xc", *flags)
         output = re.sub(r"(?m)^\d+ warnings? generated\.\n", "", output)
         # A file that does not compile was not checked, wherever the error lies.
-        return output if "clang-diagnostic-error" in output else without_exempt(output, r"(.+?):\d+:\d+: error: ")
+        if "clang-diagnostic-error" in output:
+            return output
+        return without_exempt(without_empty_arrays(output), r"(.+?):\d+:\d+: error: ")
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         return "".join(pool.map(one, files))
@@ -126,8 +137,7 @@ def eslint(files: list[str]) -> str:
 
 def go_vet(files: list[str]) -> str:
     unformatted = subprocess.run(["gofmt", "-l", *files], stdout=subprocess.PIPE, text=True, check=False).stdout
-    # The gRPC SDK needs a newer Go than Debian 12 has, so its drivers are only checked for their format.
-    packages = sorted({Path(name).parent for name in files if not name.startswith("tests/clients/sdks/")})
+    packages = sorted({Path(name).parent for name in files})
     return "".join([*(f"{name}: run gofmt -w on it\n" for name in unformatted.splitlines()),
                     *(re.sub(r"(?m)^(\./)?(?=\w+\.go:)", f"{path}/", call("go", "vet", folder=path)) for path in packages)])
 
@@ -140,8 +150,8 @@ def mypy(files: list[str]) -> str:
 
 
 def tsc(files: list[str]) -> str:
-    options = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target", "es2022", "--module", "preserve"]
-    output = call(node_tool("tsc"), *options, "--typeRoots", TOOLS / "node/node_modules/@types", *files)
+    options = ["--allowJs", "--checkJs", "--noEmit", "--strict", "--skipLibCheck", "--target", "esnext", "--module", "preserve"]
+    output = call(node_tool("tsc"), *options, "--typeRoots", TOOLS / "node/node_modules/@types", "--types", "node", *files)
     return without_exempt(output, r"(.+?)\(\d+,\d+\): error ")
 
 

@@ -10,11 +10,33 @@ from pathlib import Path
 HERE = Path(__file__).resolve().parent
 TOOLS = HERE.parents[2] / "build" / "linters"
 
+PRINTS = """#include <stdarg.h>
+#include <stdio.h>
+void say(const char *format, ...)
+{
+    va_list args;
+    START
+    vprintf(format, args);
+    va_end(args);
+}
+"""
+FILLS = """#include <stdlib.h>
+int *fill(unsigned count)
+{
+    int *items = calloc(COUNT, sizeof *items);
+    if (items)
+        items[2] = (int)count;
+    return items;
+}
+"""
+
 # Tool, file, text, and the rule that the text breaks.
 FAULTS = [
     ("clang-tidy", "tests/a.c", "int f(void)\n{\n    int *p = 0;\n    return *p;\n}\n", "core.NullDereference"),
     ("clang-tidy", "src/a.h", "#define TWICE(x) x * 2\n", "bugprone-macro-parentheses"),
     ("clang-tidy", "src/c.h", "int __reserved(void);\n", "bugprone-reserved-identifier"),
+    ("clang-tidy", "src/d.c", PRINTS.replace("START", ""), "security.VAList"),
+    ("clang-tidy", "src/e.c", FILLS.replace("COUNT", "2"), "security.ArrayBound"),
     ("ruff", "tests/a.py", "import os\n", "unused"),
     ("shellcheck", "tests/without-suffix", "#!/bin/sh\nls $1\n", "SC2086"),
     ("eslint", "tests/a.js", "missing();\n", "no-undef"),
@@ -23,10 +45,12 @@ FAULTS = [
     ("mypy", "src/a.py", "def f(x):\n    return x\n", "no-untyped-def"),
     ("tsc", "src/a.js", "export const a = Math.abs('1');\n", "TS2345"),
 ]
-# New files that pass, although they use exempt files that would not, or are tests without types.
+# New files that pass, although they use exempt files that would not, are tests without types, or mislead the analyzer.
 CLEAN = {
     "src/old.h": "static inline int first(const int *p)\n{\n    return *p;\n}\n",
     "src/b.c": '#include "old.h"\nint g(void)\n{\n    return first(0);\n}\n',
+    "src/f.c": PRINTS.replace("START", "va_start(args, format);"),
+    "src/g.c": FILLS.replace("COUNT", "count ? count : 1"),
     "src/b.js": "import {a} from './a.js';\nexport const b = a;\n",
     "src/b.py": "from a import f\n\nf(1)\n",
     "tests/b.py": "def f(x):\n    return x\n",

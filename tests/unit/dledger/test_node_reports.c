@@ -90,7 +90,8 @@ START_TEST(a_foreign_store_and_a_hanging_disk_are_logged)
 {
     start_joined();
     lead();
-    hear((struct dl_msg){DL_MSG_PUSH_RSP, 3, .term = 2, .push_rsp = {.agreed = 1, .agreed_term = 1}});
+    const struct dl_push_rsp foreign = {.push = DL_PUSH_COMPARE, .agreed = 1, .agreed_term = 1};
+    hear((struct dl_msg){DL_MSG_PUSH_RSP, 3, .term = 2, .push_rsp = foreign});
     ck_assert_int_eq(propose(100, NULL), 0);
     dl_node_on_down(node, 3, false);
     pass(50);

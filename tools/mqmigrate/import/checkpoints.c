@@ -78,7 +78,8 @@ static bool is_same_checkpoint(const struct entry *e, const struct mention *ment
 static void drop(struct checkpoints *c, struct entry *e)
 {
     ENSURE((e == c->entries) == !e->hh.prev);
-    HASH_DEL(c->entries, e); // NOLINT(clang-analyzer-unix.Malloc): the macro replaces a head that it removes.
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc,clang-analyzer-core.NullDereference): HASH_DEL moves the head. */
+    HASH_DEL(c->entries, e);
     free(e);
 }
 

@@ -125,7 +125,7 @@ static int copy_record(struct importer *im, const struct source_record *record, 
     const struct message *m = &record->message;
     bool is_wanted;
     int rc = catalog_admit(&im->catalog, m, &is_wanted, err);
-    struct migration_op op = {.record = record->bytes};
+    struct migration_op op = {.kind = MIGRATION_MESSAGE, .record = record->bytes};
     if (rc == 0 && (is_wanted || !str_is(m->topic, TOPIC_HALVES)))
         rc = tracker_read(im->tracker, m, &op, err);
     rc = rc != 0 ? rc : light_queues_read(&im->light_queues, m, is_wanted ? &op : NULL, err);

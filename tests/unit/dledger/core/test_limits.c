@@ -202,7 +202,8 @@ START_TEST(a_trimmed_log_still_knows_the_entry_before_its_first)
     push = next_push_to(3);
     ck_assert(push->push == DL_PUSH_COMPARE && push->prev_index == 3 && push->begin == 4);
 
-    one_hear(&o, (struct dl_msg){DL_MSG_PUSH_RSP, 3, .term = 1, .push_rsp = {.agreed = 3, .agreed_term = 7}});
+    const struct dl_push_rsp foreign = {.push = DL_PUSH_COMPARE, .agreed = 3, .agreed_term = 7};
+    one_hear(&o, (struct dl_msg){DL_MSG_PUSH_RSP, 3, .term = 1, .push_rsp = foreign});
     ck_assert(o.up.foreign == 3 && !next_push_to(3) && one_said(&o, DL_MSG_PUSH_REQ, 2) &&
               o.up.msg_count == 1);
 }
