@@ -88,8 +88,10 @@ class Server(launcher.Server):
             return
         whole_lines, partial = Path(self.home, "archived.txt"), self.archive.with_suffix(f".{self.process.pid}")
         whole_lines.write_text(self.class_list.read_text().rpartition("\n")[0] + "\n")
-        subprocess.run(["java", "-Xshare:dump", f"-XX:SharedClassListFile={whole_lines}", f"-XX:SharedArchiveFile={partial}",
-                        "-cp", f"{JARS / self.version}/lib/*"], stdout=subprocess.DEVNULL, check=True)
+        # A JVM reports errors about an archive that was made with other options for modules.
+        command = launcher.java(self.home, f"{JARS / self.version}/lib/*", *launcher.LIGHT_JVM, "-Xshare:dump",
+                                f"-XX:SharedClassListFile={whole_lines}", f"-XX:SharedArchiveFile={partial}")
+        subprocess.run(command, stdout=subprocess.DEVNULL, check=True)
         partial.replace(self.archive)
 
     def options(self):
