@@ -35,7 +35,7 @@ fetch() {
     ! cmp -s "$0" "$base/made-by" || return 0
     rm -rf "$base"
     create /usr sysroot_linux-64=2.28 bash=4.4 openssl=1.1.1 coreutils curl diffutils findutils gawk grep gzip sed tar
-    create /opt/python python=3.15 pip util-linux
+    create /opt/python python=3.15 pip
     mkdir -p "$base"/{dev,proc,run,root,mnt,files,etc,var/lib,usr/lib64,usr/local/{bin,lib}}
     install -d -m 1777 "$base"/{tmp,var/tmp}
     # The loader searches only this folder, so the libraries of conda-forge's tools are as good as absent.
@@ -44,8 +44,8 @@ fetch() {
     rm -r "${sysroot%/*}" "$base/usr/include"/*
     ln -s usr/{bin,sbin,lib,lib64} "$base"
     ln -s bash "$base/usr/bin/sh"
-    for name in flock mount nsenter python3 umount unshare; do ln -s "/opt/python/bin/$name" "$base/usr/bin"; done
-    for name in ip nft setpriv systemd-sysusers; do lend $name; done
+    ln -s /opt/python/bin/python3 "$base/usr/bin"
+    for name in flock ip mount nft nsenter setpriv systemd-sysusers umount unshare; do lend $name; done
     lend openssl openssl3
     echo root:x:0:0::/root:/bin/bash >"$base/etc/passwd"
     echo root:x:0: >"$base/etc/group"
