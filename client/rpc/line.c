@@ -54,7 +54,7 @@ static bool is_temporary(const struct call *c, const struct remoting_cmd *answer
            (answer->code == RC_SYSTEM_BUSY && !(c->flags & CALL_KEEP_BUSY));
 }
 
-/* If the call keeps its order, the broker refuses the rest of its chain too. Those calls come back before any leaves. */
+/* If the call keeps its order, the broker refuses the rest of its chain too. Those come back before any leaves. */
 static void take_back_refused(struct line *l, struct call *c, const struct remoting_cmd *answer)
 {
     line_take_back(l, c);

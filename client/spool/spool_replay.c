@@ -7,8 +7,8 @@
  * repetition: an earlier attempt, or an earlier owner of the spool, may have got through. A group that is read-only as
  * a whole counts as away. A single topic that is read-only would hold up the others, so its records are set aside.
  * A denial (denial.h) counts as away, since keys and rules get put right, until localSpoolGiveUp names the topic.
- * The lane also waits for a full topic (full_topic.h). Its files keep one position, so records that passed would be sent
- * again after a restart, when the broker may have deleted their first copies and cannot recognize them.
+ * The lane also waits for a full topic (full_topic.h). Its files keep one position, so records that passed would be
+ * sent again after a restart, when the broker may have deleted their first copies and cannot recognize them.
  *
  * A static topic's record goes to the group that owns its queue now, even if the topic was ordinary when it was
  * spooled. Records for different groups are never in flight together. For a retired group see spool_retired.c.

@@ -181,8 +181,8 @@ def returns_to_a_log_that_fills_its_disk(root):
         return status and status["joined"] and status["beginPosition"] > 0 and at(away, "applied") == at(leader, "applied")
 
     def pour_and_trim(mib):
-        for _ in range(mib // 4):
-            pour(leader, 4)
+        for _ in range(mib // 2):
+            pour(leader, 2)
             until(lambda: all(r.metrics()["ledgermq_log_bytes"] < 49.5 * MIB for r in others), "old segments go")
 
     pour(leader, 10)

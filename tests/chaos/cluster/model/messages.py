@@ -16,7 +16,7 @@ class Loss(Enum):
     PROMOTED = "and the old one never returns"
     EXPIRED = "deletes unread messages"
     CLOCKS = "two broker groups whose clocks differ"
-    STARTS_AT_END = "A consumer starts at the end"
+    STARTS_AT_END = "A consumer that asks for the end"
 
 
 class Asked(Enum):

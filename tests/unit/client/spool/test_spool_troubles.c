@@ -139,6 +139,14 @@ START_TEST(the_spool_works_again_when_there_are_descriptors)
 }
 END_TEST
 
+static uint32_t connections_of_b;
+
+/* While one is open, a closed client's last attempt may still be read, and be stored after the broker's recovery. */
+static void count_connections_of_b(void)
+{
+    connections_of_b = listener_conns(brokers[1].listener);
+}
+
 /* Each open of the first round in turn: the note's, the new segment's, the record's. The next owner needs the note. */
 START_TEST(a_send_is_spooled_or_refused_whichever_open_fails)
 {
@@ -149,6 +157,8 @@ START_TEST(a_send_is_spooled_or_refused_whichever_open_fails)
     ck_assert_int_eq(send_letter('y', "1", 0), LMQ_SEND_SPOOLED);
     ck_assert_int_eq(count_files(dir, "*/*.spool"), 1);
     registered = A;
+    close_client();
+    WAIT_UNTIL((at_mocks(count_connections_of_b), connections_of_b == 0));
     open_client(NULL, NULL);
     ck_assert_int_eq(send_letter('z', "1", 0), LMQ_SEND_SPOOLED);
     drain();
