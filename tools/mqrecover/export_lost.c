@@ -200,7 +200,7 @@ static void write_moved(struct export *x, const struct dl_entry *e)
     Ledgermq__Command__MessagesMove *move =
         ledgermq__command__messages_move__unpack(NULL, c.command.len, (const uint8_t *)c.command.p);
     for (size_t i = 0, at = 0;
-         move && i < move->n_rows &&
+         move && i < move->n_rows && at < c.messages.len &&
          compact_decode_either((const uint8_t *)c.messages.p + at, c.messages.len - at, &m) == 0;
          i++, at += m.total_size)
         if (move->rows[i]->position < x->first_pos)

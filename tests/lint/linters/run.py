@@ -28,6 +28,13 @@ import tree  # noqa: E402
 TOOLS = Path(tree.ROOT, "build", "linters").resolve()  # npm refuses its lock file behind a symbolic link.
 SHALLOW = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=25000")]
 NO_ANALYZER = ["--checks=-clang-analyzer-*"]
+# The analyzer reports these at the users of a header, too often to silence each.
+FALSE_FINDINGS = [
+    # mem.h allocates one item for an empty array. The analyzer assumes a count of 0, and then a list that is longer.
+    r"note: Access of the heap area .* holds only a single ",
+    # In uthash's HASH_DEL, it assumes that a first item with a successor is also the last.
+    r"error: Addition of a null pointer .*\(via field 'hho'\)",
+]
 LANGUAGES = {".c": "c", ".h": "c", ".py": "python", ".sh": "shell", ".js": "js", ".mjs": "js", ".cjs": "js", ".go": "go"}
 
 
@@ -76,13 +83,10 @@ def without_exempt(output: str, start: str) -> str:
     return kept
 
 
-def without_empty_arrays(output: str) -> str:
-    """Drops the overruns of the one item that mem.h allocates for an empty array.
-
-    The analyzer assumes that a count is 0, or wraps to it, and then fills the array from a list of unknown length.
-    """
+def without_false(output: str) -> str:
+    """Drops the findings of clang-tidy that FALSE_FINDINGS describes."""
     findings = re.split(r"(?m)^(?=.+:\d+:\d+: error: )", output)
-    return "".join(text for text in findings if not re.search(r"note: Access of the heap area .* holds only a single ", text))
+    return "".join(text for text in findings if not any(re.search(pattern, text) for pattern in FALSE_FINDINGS))
 
 
 def unchanged_since(commit: str) -> set[str]:
@@ -114,7 +118,7 @@ def clang_tidy(files: list[str]) -> str:
         # A file that does not compile was not checked, wherever the error lies.
         if "clang-diagnostic-error" in output:
             return output
-        return without_exempt(without_empty_arrays(output), r"(.+?):\d+:\d+: error: ")
+        return without_exempt(without_false(output), r"(.+?):\d+:\d+: error: ")
 
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         return "".join(pool.map(one, files))
