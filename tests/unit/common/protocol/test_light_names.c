@@ -42,7 +42,7 @@ END_TEST
 
 START_TEST(a_field_has_no_separators)
 {
-    ck_assert_str_eq(light_name_as_field(STR("a b=c,d;")).text, "a b\\u003dc\\u002cd\\u003b");
+    ck_assert_int_eq(strcmp(light_name_as_field(STR("a b=c,d;")).text, "a b\\u003dc\\u002cd\\u003b"), 0);
     char longest[LIGHT_QUEUE_NAME_MAX + 1];
     memset(longest, '=', sizeof longest);
     ck_assert_uint_eq(strlen(light_name_as_field((struct str){longest, sizeof longest}).text),

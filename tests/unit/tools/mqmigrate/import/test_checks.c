@@ -363,17 +363,17 @@ END_TEST
 
 START_TEST(test_sizes_and_durations_have_the_unit_that_suits_them)
 {
-    ck_assert_str_eq(size_text(1023).text, "1023 bytes");
-    ck_assert_str_eq(size_text(1024).text, "1.0 KiB");
-    ck_assert_str_eq(size_text(3 << 19).text, "1.5 MiB");
-    ck_assert_str_eq(size_text(UINT64_MAX).text, "16.0 EiB");
+    ck_assert_int_eq(strcmp(size_text(1023).text, "1023 bytes"), 0);
+    ck_assert_int_eq(strcmp(size_text(1024).text, "1.0 KiB"), 0);
+    ck_assert_int_eq(strcmp(size_text(3 << 19).text, "1.5 MiB"), 0);
+    ck_assert_int_eq(strcmp(size_text(UINT64_MAX).text, "16.0 EiB"), 0);
     static const struct {
         uint64_t ms;
         const char *text;
     } rows[] = {{1, "1 s"},          {119000, "119 s"},      {119001, "2 min"},
                 {3599000, "59 min"}, {3600000, "1 h 0 min"}, {9000000, "2 h 30 min"}};
     for (size_t i = 0; i < COUNT(rows); i++)
-        ck_assert_str_eq(report_duration(rows[i].ms).text, rows[i].text);
+        ck_assert_int_eq(strcmp(report_duration(rows[i].ms).text, rows[i].text), 0);
 }
 END_TEST
 
