@@ -44,6 +44,8 @@ def remedies(run, finding):
     if "For cleanup.policy, export" in fix and finding["values"]["setting"] == "attribute:cleanup.policy":
         export_messages(run, topic := finding["values"]["object"].removeprefix("Topic:"))
         return [topics.DeleteTopic(topic=topic), topics.CreateTopic(topic=topic, on="all")]
+    if "equalizeGroups --from" in fix and finding["values"].get("setting") == "archive":  # Its plan says to set archiveUrl.
+        return [archive.EnableArchive(group=name) for name, group in state.groups.items() if not group.has_archive]
     if "equalizeGroups --from" in fix:
         return [scaling.EqualizeGroups(source=group) for group in state.groups]
     if "mqadmin exportMessages --complete" in fix:
