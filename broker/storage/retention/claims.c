@@ -32,11 +32,12 @@ static const enum claim_reason reason_of_mark[] = {
     [CLAIM_MARK_INHERITED] = CLAIM_INHERITED,
 };
 
-/* The outbox's offsets say what the broker has yet to forward. The two names are RocketMQ's monitor and proxy. */
+/* The outbox's offsets say what the broker has yet to forward. The names are RocketMQ's monitor and proxy, and
+ * our load generator, which commits nothing. */
 static bool is_system_group(struct str group)
 {
     return (internal_group(group) && !str_is(group, TOPIC_OUTBOX)) || str_is(group, "__MONITOR_CONSUMER") ||
-           str_is(group, "CID_DefaultHeartBeatSyncerTopic");
+           str_is(group, "CID_DefaultHeartBeatSyncerTopic") || str_is(group, "mqperf_consumer");
 }
 
 static bool holds_traces(const struct front *f, const struct topic *t)

@@ -420,8 +420,10 @@ const char *deleter_refusal(struct deleter *d, struct str topic, const union add
     const struct pressure *p = &d->led.pressure;
     const struct topic *t = state_topic(d->f->state, topic);
     struct holder largest;
-    bool is_held =
-        p->is_full ? t && pressure_refuses(p, &d->measured, t, &largest) : !can_carry(d) && keeps_unread(d);
+    /* The disk may have got room since the last survey. */
+    bool is_held = p->is_full ? t && pressure_refuses(p, &d->measured, t, &largest) &&
+                                    pressure_would_be_full(d->f, d->parts.disk_space, &d->measured)
+                              : !can_carry(d) && keeps_unread(d);
     if (!is_held || reserve_admits(&d->reserve, d->f, sender, bytes))
         return NULL;
     if (p->is_full)

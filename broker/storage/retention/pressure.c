@@ -39,6 +39,11 @@ static struct fill measure_fill(const struct front *f, const struct disk_space_w
     }
     fill.limit_bytes = MAX(most_of(capacity), 1);
     fill.until_full = MAX(fill.until_short, fill.limit_bytes - MIN(fill.limit_bytes, fill.owed_bytes));
+    struct dl_space space;
+    dl_store_space(f->store, &space);
+    if (headroom == 0 &&
+        capacity < space.used / 2) /* Other files have filled the disk, and no holder is to blame. */
+        fill.until_full = MAX(fill.until_full, 1);
     return fill;
 }
 

@@ -364,7 +364,7 @@ END_TEST
 static void fill_disk(void)
 {
     rig.space.available = disk_space_for_carrying(rig.m.disk_space);
-    rig.space.used = rig.space.look.used = 3 * rig.space.available;
+    rig.space.used = rig.space.look.used = rig.log_len;
 }
 
 /* The files go as soon as they may. */

@@ -99,6 +99,7 @@ static const struct {
              {"CID_ONSAPI_PULL", CLAIM_NONE},
              {"rmq_sys_old", CLAIM_NONE},
              {"CID_DefaultHeartBeatSyncerTopic", CLAIM_NONE},
+             {"mqperf_consumer", CLAIM_NONE},
              {TOPIC_OUTBOX, CLAIM_OWED},
              {"TOOLS_CONSUMER_2", CLAIM_OWED},
              {"CID_orders", CLAIM_OWED},

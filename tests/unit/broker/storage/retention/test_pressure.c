@@ -47,6 +47,18 @@ START_TEST(the_disk_is_full_when_it_is_short_and_mostly_owed)
 }
 END_TEST
 
+/* With _i = 1 they have left a byte for sends, which the other topics get. */
+START_TEST(no_holder_is_blamed_for_other_files)
+{
+    rig.space.used = 2 * CAPACITY + 2;
+    measure(CAPACITY - (uint64_t)_i, LIMIT, 1);
+    ck_assert_int_eq(pressure.is_full, _i == 1);
+    rig.space.used = 2 * CAPACITY;
+    measure(CAPACITY, LIMIT, 1);
+    ck_assert(pressure.is_full);
+}
+END_TEST
+
 START_TEST(an_estimate_is_never_more_than_the_log)
 {
     measure(1000000, 2000000, 1);
@@ -114,6 +126,7 @@ int main(void)
     Suite *suite = suite_create("pressure");
     TCase *tc = clocked_case(suite, begin_clocked);
     tcase_add_loop_test(tc, the_disk_is_full_when_it_is_short_and_mostly_owed, 0, COUNT(fills));
+    tcase_add_loop_test(tc, no_holder_is_blamed_for_other_files, 0, 2);
     tcase_add_test(tc, an_estimate_is_never_more_than_the_log);
     tcase_add_loop_test(tc, the_topics_that_hold_most_are_refused, 0, 2);
     tcase_add_test(tc, the_forecast_follows_the_last_hours);
