@@ -120,6 +120,12 @@ uint64_t reader_tracker_expiry_ms(struct reader_tracker *reader_tracker, const s
     return sum_ms - MIN(sum_ms, now_ms);
 }
 
+/* A program that does not know LEVEL_OWED stops at an entry with a change's time. */
+static uint64_t time_for_log(const struct reader_tracker *t, uint64_t time_ms)
+{
+    return state_level(t->f->state) >= LEVEL_OWED ? time_ms : 0;
+}
+
 static bool is_recording(const struct front *f)
 {
     return !f->stopped && state_level(f->state) >= LEVEL_READERS && !standby_is_on(f->settings, f->state);
@@ -474,6 +480,8 @@ static void fill_batch(const struct reader_tracker *t, bool is_leader, struct ba
         reader_tracker_describe(&n->id, n->action, change);
         change->time_ms = n->time_ms;
         describe_start(t, &n->id, is_leader, change);
+        if (is_leader)
+            change->time_ms = time_for_log(t, change->time_ms);
         change->marks = b->marks + mark_count;
         change->n_marks = n->place_count;
         for (uint32_t i = 0; i < n->place_count; i++)
@@ -569,7 +577,7 @@ static void propose_one(struct reader_tracker *reader_tracker, const uint8_t *ke
     struct reader_id id = reader_id_of_key(key); /* Its names end with a NUL. */
     Ledgermq__Command__ReaderChange change, *list = &change;
     reader_tracker_describe(&id, action, &change);
-    change.time_ms = time_ms;
+    change.time_ms = time_for_log(reader_tracker, time_ms);
     Ledgermq__Command__ReadersChange command = LEDGERMQ__COMMAND__READERS_CHANGE__INIT;
     command.changes = &list;
     command.n_changes = 1;
