@@ -181,29 +181,41 @@ static void build_object(struct job *job)
                     c->draft.object.queues.count, c->draft.bytes);
 }
 
-static void on_built(struct job *job)
+/* Returns how large the next object may be. A store without room has one more segment, which offsets and elections
+ * need too. Half of it may be spent on getting rid of the oldest file. Another quarter is for small objects, so that
+ * the file can still go once most of its messages are read. */
+static uint64_t room_for_object(struct carrier *c)
 {
-    struct carrier *c = (struct carrier *)job;
-    if (ends_after_job(c))
-        return;
-    c->written += c->object_bytes;
-    c->without_room.bytes += c->object_bytes;
-    propose_buf(c->f->proposals, CMD_LOG_CARRY, c->entry, on_proposed, c);
-    c->entry = NULL;
-}
-
-/* A store without room has one more segment, which offsets and elections need too. Half of it may be spent on getting
- * rid of the oldest file. */
-static bool may_write(struct carrier *c)
-{
+    uint64_t segment_bytes = (uint64_t)c->f->settings->segment_bytes;
     struct dl_space space;
     dl_store_space(c->f->store, &space);
     if (space.room || space.look.begin_pos != c->without_room.begin_pos) {
         c->without_room.begin_pos = space.look.begin_pos;
         c->without_room.bytes = 0;
     }
-    return c->written < c->allowed_until && disk_space_allows_carrying(c->disk_space, object_limit(c)) &&
-           c->without_room.bytes < (uint64_t)c->f->settings->segment_bytes / 2;
+    if (c->without_room.bytes < segment_bytes / 2)
+        return UINT64_MAX;
+    return c->without_room.bytes < segment_bytes / 4 * 3 ? segment_bytes / 16 : 0;
+}
+
+static void on_built(struct job *job)
+{
+    struct carrier *c = (struct carrier *)job;
+    if (ends_after_job(c))
+        return;
+    if (c->object_bytes > room_for_object(c)) {
+        finish(c, 0);
+        return;
+    }
+    c->written += c->object_bytes;
+    c->without_room.bytes += c->object_bytes;
+    propose_buf(c->f->proposals, CMD_LOG_CARRY, c->entry, on_proposed, c);
+    c->entry = NULL;
+}
+
+static bool may_write(const struct carrier *c)
+{
+    return c->written < c->allowed_until && disk_space_allows_carrying(c->disk_space, object_limit(c));
 }
 
 /* Reads the ranges, and frees them. */
@@ -345,9 +357,10 @@ static bool keep_within_limits(struct carrier *c)
 {
     struct carried_draft *d = &c->draft;
     dl_pos_t to = d->to;
-    if (d->bytes > 0 && !may_write(c)) {
+    uint64_t room = room_for_object(c) / 2; /* The rest is for the object's index. */
+    if (d->bytes > 0 && (!may_write(c) || (d->bytes > room && d->lowest == d->highest))) {
         to = d->lowest;
-    } else if (d->bytes > object_limit(c) && d->lowest < d->highest) {
+    } else if (d->bytes > MIN(object_limit(c), room) && d->lowest < d->highest) {
         to = MAX(d->lowest + 1, d->from + (d->highest + 1 - d->from) / 2);
         c->span = to - d->from;
     }
@@ -394,7 +407,8 @@ static void next_step(struct carrier *c)
     const struct archive_object *first = state_first_carried(s);
     if (first && first->serial < to) {
         /* Copies free nothing until the log before them goes. */
-        bool cut_is_due = c->written - c->written_at_cut >= (uint64_t)c->f->settings->segment_bytes / 4;
+        bool cut_is_due = c->written - c->written_at_cut >= (uint64_t)c->f->settings->segment_bytes / 4 ||
+                          room_for_object(c) < UINT64_MAX;
         if (may_write(c) && (first->serial == from || !cut_is_due)) {
             replace_object(c, first);
             return;

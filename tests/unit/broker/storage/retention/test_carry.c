@@ -402,6 +402,27 @@ START_TEST(a_log_that_is_all_owed_is_copied_only_as_far_as_writes_pay_for_it)
 }
 END_TEST
 
+/* With _i = 1 the messages are carried already. */
+START_TEST(a_store_without_room_goes_on_when_most_is_read)
+{
+    commit("g", "T", 0, 0);
+    store("T", 14, 70000);
+    store("T", 1, 100);
+    if (_i == 1)
+        run_until_deleted(begin_deletion(30));
+    rig.space.room = false;
+    dl_pos_t end = begin_deletion(50);
+    finish_deletion();
+    ck_assert_uint_lt(state_log_begin(rig.f.state), end);
+    commit("g", "T", 0, 14);
+    rig.settings.log_max_bytes = 1;
+    retention_now(rig.m.retention);
+    finish_deletion();
+    ck_assert_uint_ge(state_log_begin(rig.f.state), end);
+    ck_assert(first_offset("T") == 14 && carried_count("T") > 0);
+}
+END_TEST
+
 START_TEST(a_store_without_room_spends_half_a_segment_for_each_file)
 {
     commit("g", "T", 0, 0);
@@ -551,6 +572,7 @@ int main(void)
     tcase_add_loop_test(tc, an_unreadable_object_keeps_the_log_only_while_it_is_owed, 0, 2);
     tcase_add_loop_test(tc, only_the_owed_rows_of_a_light_queue_are_carried, 0, 2);
     tcase_add_loop_test(tc, a_log_that_is_all_owed_is_copied_only_as_far_as_writes_pay_for_it, 0, 2);
+    tcase_add_loop_test(tc, a_store_without_room_goes_on_when_most_is_read, 0, 2);
     tcase_add_test(tc, a_store_without_room_spends_half_a_segment_for_each_file);
     tcase_add_loop_test(tc, a_trial_group_loses_its_backlog_only_to_a_full_disk, 0, 2);
     tcase_add_loop_test(tc, a_refusal_names_the_command_that_moves_its_holder, 0, 2);
