@@ -36,6 +36,7 @@ struct carrier {
     struct {       /* what was written since the store has had no room, while its oldest file was this one */
         dl_pos_t begin_pos;
         uint64_t bytes;
+        uint64_t owed_bytes; /* when half a segment was reached */
     } without_room;
 
     /* One step. The worker owns these while it runs. */
@@ -182,8 +183,8 @@ static void build_object(struct job *job)
 }
 
 /* Returns how large the next object may be. A store without room has one more segment, which offsets and elections
- * need too. Half of it may be spent on getting rid of the oldest file. Another quarter is for small objects, so that
- * the file can still go once most of its messages are read. */
+ * need too. Half of it may be spent on getting rid of the oldest file. More is kept for small objects until much of
+ * what was owed is read, because then the file can go with little copying. */
 static uint64_t room_for_object(struct carrier *c)
 {
     uint64_t segment_bytes = (uint64_t)c->f->settings->segment_bytes;
@@ -193,9 +194,15 @@ static uint64_t room_for_object(struct carrier *c)
         c->without_room.begin_pos = space.look.begin_pos;
         c->without_room.bytes = 0;
     }
-    if (c->without_room.bytes < segment_bytes / 2)
+    uint64_t owed_bytes = c->order->owed->bytes;
+    if (c->without_room.bytes < segment_bytes / 2) {
+        c->without_room.owed_bytes = owed_bytes;
         return UINT64_MAX;
-    return c->without_room.bytes < segment_bytes / 4 * 3 ? segment_bytes / 16 : 0;
+    }
+    uint64_t eighths = owed_bytes <= c->without_room.owed_bytes / 8   ? 7
+                       : owed_bytes <= c->without_room.owed_bytes / 2 ? 6
+                                                                      : 0;
+    return c->without_room.bytes < segment_bytes / 8 * eighths ? segment_bytes / 16 : 0;
 }
 
 static void on_built(struct job *job)

@@ -406,7 +406,7 @@ END_TEST
 START_TEST(a_store_without_room_goes_on_when_most_is_read)
 {
     commit("g", "T", 0, 0);
-    store("T", 14, 70000);
+    store("T", 50, 20000); /* Each would fit a small object. */
     store("T", 1, 100);
     if (_i == 1)
         run_until_deleted(begin_deletion(30));
@@ -414,12 +414,12 @@ START_TEST(a_store_without_room_goes_on_when_most_is_read)
     dl_pos_t end = begin_deletion(50);
     finish_deletion();
     ck_assert_uint_lt(state_log_begin(rig.f.state), end);
-    commit("g", "T", 0, 14);
+    commit("g", "T", 0, 50);
     rig.settings.log_max_bytes = 1;
     retention_now(rig.m.retention);
     finish_deletion();
     ck_assert_uint_ge(state_log_begin(rig.f.state), end);
-    ck_assert(first_offset("T") == 14 && carried_count("T") > 0);
+    ck_assert(first_offset("T") == 50 && carried_count("T") > 0);
 }
 END_TEST
 
