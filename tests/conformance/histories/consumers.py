@@ -207,7 +207,7 @@ class GrpcConsumer(Consumer):
         self.client = GrpcClient(endpoint, group)
         self.announce()
         self.stopped = threading.Event()
-        self.heartbeats = threading.Thread(target=self.beat)
+        self.heartbeats = threading.Thread(target=self.beat, daemon=True)  # A history that ends early may not close it.
         self.heartbeats.start()
 
     def announce(self):
