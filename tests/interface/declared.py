@@ -58,20 +58,18 @@ def usage(program):
 
 
 def verbs(build):
-    return re.findall(r"^   (\w+) ", output(build.bin / "mqadmin", "help"), re.M)
+    return re.findall(r"^(\w+)\) _arguments", output(build.bin / "mqadmin", "help", "zsh"), re.M)
 
 
 def mqadmin_options(build):
-    """The manual has all verbs in one call, and says which options take a value."""
+    """The man page says which options are required, and the completion which take a value. Both have one order."""
     mqadmin = build.bin / "mqadmin"
-    manual = output(mqadmin, "help", "markdown")
+    sections = output(mqadmin, "help", "man").split("\n.SS ")[1:]
     required = {
-        (section.split()[0], name)
-        for section in manual.split("\n### ")[1:]
-        for name in re.findall(r"^- .*?`(--[\w-]+).*\(required\)", section, re.M)
+        (verb, f"--{name}")
+        for verb, section in zip(verbs(build), sections, strict=True)
+        for name in re.findall(r"^\\fB.*\\-\\-([\w-]+)\\fI.*\(required\)", section, re.M)
     }
-    for alias, original in re.findall(r"^### (\w+)\n\n.*Takes the options of `(\w+)`", manual, re.M):
-        required |= {(alias, name) for verb, name in required if verb == original}
     for verb, options in re.findall(r"^(\w+)\) _arguments(.*?) ;;$", output(mqadmin, "help", "zsh"), re.M | re.S):
         for name, letter, rest in re.findall(r"^ +[{'](--[\w-]+)(?:,(-\w))?(.*)", options, re.M):
             arity = "value" if ":value:" in rest else "flag"

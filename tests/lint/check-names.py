@@ -37,19 +37,25 @@ def read(name):
     return "\n".join(line for _, line in tree.lines(name))
 
 
+def key_of(words):
+    """In one word, `topic list` would be RocketMQ's subcommand."""
+    return "topicslist" if words == ["topic", "list"] else "".join(words).lower()
+
+
 def read_subcommands():
-    """Maps each subcommand, in lower case, to its options."""
+    """Maps each subcommand, as one word in lower case, to its options."""
     introduction, *sections = read(MQADMIN).split("\n### ")
-    common, target = (set(OPTION.findall(part)) for part in introduction.split("## Targets"))
+    general, common = introduction.split("## Common options")
+    letters = {name: letter for letter, name in re.findall(r"^- `(-\w)`, `(--[\w-]+)", common, re.MULTILINE)}
     subcommands = {"help": set()}
     for section in sections:
         name, _, summary, *lines = section.split("\n## ")[0].split("\n")
-        options = common - {"--dry-run"} | set(re.findall(r"(?:`|also )(-[\w-]+)", "\n".join([summary, *lines])))
-        if "(#targets)" in summary:
-            options |= target
-        if original := re.search(r"Takes the options of `(\w+)`", summary):
-            options |= subcommands[original[1].lower()]
-        subcommands[name.lower()] = options
+        options = set(OPTION.findall(general)) - {"--dry-run"}
+        options |= set(re.findall(r"(?:`|also )(-[\w-]+)", "\n".join([summary, *lines])))
+        options |= {letters[taken] for taken in re.findall(r"`(--[\w-]+)`", summary.partition(" Takes ")[2])}
+        if original := re.search(r"Takes the options of `([\w ]+)`", summary):
+            options |= subcommands[key_of(original[1].split())]
+        subcommands[key_of(name.split())] = options
     return subcommands
 
 
@@ -103,9 +109,7 @@ def code_of(page):
 def command_errors(command, subcommands):
     """Checks a command that begins with "mqadmin" or with a subcommand, whose name may be two words."""
     words = command.removeprefix("mqadmin ").lower().split()
-    if words[:2] == ["topic", "list"]:  # In one word, it is RocketMQ's subcommand.
-        words[0] = "topics"
-    name = next((name for name in ("".join(words[:2]), *words[:1]) if name in subcommands), None)
+    name = next((name for name in (key_of(words[:2]), *words[:1]) if name in subcommands), None)
     if name:
         yield from (f"there is no option {option}" for option in OPTION.findall(command) if option not in subcommands[name])
     elif re.match(r"mqadmin [a-z]", command) and "".join(words) + "list" not in subcommands:  # "mqadmin topic" is a family.

@@ -15,12 +15,17 @@ TOP = Path(__file__).resolve().parents[2]
 NOT_DRAWN = "tests/chaos/cluster/not-drawn.txt"
 # Each source has a prefix, a file, and a pattern that finds names in it.
 SOURCES = (
-    ("mqadmin", "docs/reference/mqadmin.md", r"^### (\w+)\n\n.*Has `--dry-run`"),
+    ("mqadmin", "docs/reference/mqadmin.md", r"^### ([\w ]+)\n\n.*Has `--dry-run`"),
     ("mqrecover", "tools/mqrecover/main.c", r'^    "(?:usage:| +) mqrecover ([\w-]+)'),
     ("console", "console/plans/actions.c", r'\{"(\w+)", RISK_'),
     ("route", "console/api/openapi.yaml", r"^  (/\S+):\n(?:    .*\n)*?    (?:post|put|patch|delete):"),
     ("setting", "docs/reference/configuration.md", r"^\| `(\w+)`†? \|.*(?:retention|delet|give up|skip those|lose data)"),
 )
+
+
+def in_one_word(name):
+    """The operations spell `topic create` as topicCreate."""
+    return re.sub(r" (\w)", lambda match: match[1].upper(), name)
 
 
 def complaints():
@@ -29,7 +34,7 @@ def complaints():
         names = re.findall(pattern, (TOP / path).read_text(), re.M)
         if not names:
             yield f"{path}:1: this lint finds no operation here any more"
-        offered |= {f"{prefix} {name}" for name in names}
+        offered |= {f"{prefix} {in_one_word(name)}" for name in names}
     missing = offered - {command for row in TABLE.values() for command in row.commands()}
     for number, line in enumerate((TOP / NOT_DRAWN).read_text().splitlines(), 1):
         if line and not line.startswith("#"):

@@ -154,12 +154,12 @@ static void offer_options(const struct admin_verb *v, const char *typed)
     }
 }
 
-/* A noun stands for all subcommands that begin with it, until more than the noun is typed. */
+/* A noun stands for all subcommands that begin with it, until a capital letter is typed behind it. */
 static bool is_covered_by_noun(const struct admin_verb *v, const char *typed)
 {
     for (const char *const *noun = lookup_nouns; *noun; noun++)
         if (str_starts(str_of(v->name), *noun))
-            return strlen(typed) <= strlen(*noun);
+            return strlen(typed) <= strlen(*noun) || !isupper((unsigned char)typed[strlen(*noun)]);
     return false;
 }
 
@@ -176,11 +176,11 @@ static void offer_subcommands(const struct admin_subject *const *subjects, const
     const struct admin_verb *v;
     for (uint32_t i = 0; (v = lookup_at(subjects, i)); i++) {
         char name[LOOKUP_NAME_SIZE];
-        size_t len = strcspn(lookup_spell(v, name), " ");
+        const char *action = noun ? lookup_action(v, noun, name) : NULL;
         if (!noun && !is_covered_by_noun(v, typed))
             offer(v->name, typed);
-        else if (noun && name[len] && str_is((struct str){name, len}, noun))
-            offer(name + len + 1, typed);
+        else if (action)
+            offer(action, typed);
     }
 }
 

@@ -37,6 +37,9 @@ static void zsh_text(const char *text)
 
 static void zsh_name(const struct admin_verb *v)
 {
+    char name[LOOKUP_NAME_SIZE];
+    if (strchr(lookup_spell(v, name), ' ')) /* Its noun stands for it. */
+        return;
     printf("    '%s:", v->name);
     zsh_text(v->meaning);
     printf("'\n");

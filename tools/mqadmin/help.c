@@ -1,19 +1,19 @@
 /* help.c - see help.h. */
 #include "tools/mqadmin/help.h"
 
-#include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/examples.h"
 #include "tools/mqadmin/lookup.h"
 #include "tools/mqadmin/refused.h"
 
-#define PURPOSE "administer a LedgerMQ cluster"
 #define TIME_FORMS                                                                                     \
     "A time is yyyy-MM-dd HH:mm:ss[+08:00], an age such as -2h or 10m, beginning, end, or seconds or " \
     "milliseconds since 1970."
 
-static const char *const description[] = {
-    "Subcommands that RocketMQ's mqadmin also has use the same options and columns. A name may be two words: "
-    "`spool list` is `spoolList`. Defaults are in parentheses. " TIME_FORMS
+const char *const help_description[] = {
+    "Subcommands that RocketMQ's mqadmin also has use the same options and columns. One word or two are the "
+    "same: "
+    "`topic route` is `topicRoute`. Only `topicList` differs from `topic list`. Defaults are in "
+    "parentheses. " TIME_FORMS
     " `--since` and `--until` may stand for `--beginTimestamp` and `--endTimestamp`.",
     "Durations and sizes may have a unit, as in `30s` or `8MB`. A required topic, group, user or profile "
     "needs no option where `-h` shows NAME: `topic describe Orders`.",
@@ -38,19 +38,19 @@ static const char *const description[] = {
     "manual.",
     NULL};
 
-static const char *required(const struct admin_option *o)
+const char *help_marks(const struct admin_option *o)
 {
     if (o->kind & LIST_MASK)
         return admin_option_is_required(o) ? " (required) (repeatable)" : " (repeatable)";
     return admin_option_is_required(o) ? " (required)" : "";
 }
 
-static const char *argument(const struct admin_option *o)
+const char *help_argument(const struct admin_option *o)
 {
     return admin_option_is_flag(o) ? "" : " VALUE";
 }
 
-static const char *effect(const struct admin_verb *v)
+const char *help_effect(const struct admin_verb *v)
 {
     return v->flags & VERB_CHANGES ? " Has `--dry-run`." : "";
 }
@@ -64,23 +64,48 @@ static void print_summary(const struct admin_verb *v, FILE *to)
     fprintf(to, "  %-18s %.*s\n", lookup_spell(v, name), (int)strcspn(v->meaning, ";"), v->meaning);
 }
 
+static void print_noun(const struct admin_subject *const *subjects, const char *noun)
+{
+    bool is_first = true;
+    const struct admin_verb *v;
+    for (uint32_t i = 0; (v = lookup_at(subjects, i)); i++) {
+        char name[LOOKUP_NAME_SIZE];
+        const char *action = lookup_action(v, noun, name);
+        if (action && is_first)
+            printf("  %-8s %s", noun, action);
+        else if (action)
+            printf(", %s", action);
+        is_first &= !action;
+    }
+    if (!is_first)
+        putchar('\n');
+}
+
 void help_daily(const struct admin_subject *const *subjects)
 {
-    const char *daily = "topicsList topicCreate produce tail messageFind groupLag groupReset dlqResend "
-                        "userAllow profileUse clusterList doctor";
-    printf("usage: mqadmin <subcommand> [NAME] [options]\n\n");
-    for (struct str item; admin_next_item(&daily, " ", &item);) {
-        char name[LOOKUP_NAME_SIZE];
-        const struct admin_verb *v = str_copy(item, name, sizeof name) ? lookup_name(subjects, name) : NULL;
-        if (v)
-            print_summary(v, stdout);
+    static const char *const single_words[] = {"produce", "tail", "apply", "doctor", NULL};
+    printf("usage: mqadmin <noun> <action> [NAME] [options]\n\n");
+    for (const char *const *noun = lookup_nouns; *noun; noun++)
+        print_noun(subjects, *noun);
+    for (const char *const *word = single_words; *word; word++) {
+        const struct admin_verb *v = lookup_name(subjects, *word);
+        ENSURE(v);
+        printf("  %-8s %.*s\n", v->name, (int)strcspn(v->meaning, ";"), v->meaning);
     }
-    printf("\nEach of topic, group and user has list, describe, create, alter and delete.\n"
-           "Name the cluster with -n host:port, NAMESRV_ADDR or --profile NAME.\n\n"
-           "mqadmin <subcommand> -h             shows its options and an example\n"
-           "mqadmin help                        lists all subcommands\n"
+    printf("\nName the cluster with -n host:port, NAMESRV_ADDR or --profile NAME.\n"
+           "mqadmin <noun> [action] -h          explains its actions, or shows options and an example\n"
+           "mqadmin help all                    lists the rest too: replicas, backups and RocketMQ's names\n"
            "mqadmin help man|markdown|bash|zsh  prints the manual, or shell completion\n"
            "mqadmin version                     prints the version\n");
+}
+
+void help_actions(const struct admin_subject *const *subjects, const char *noun, FILE *to)
+{
+    char name[LOOKUP_NAME_SIZE];
+    const struct admin_verb *v;
+    for (uint32_t i = 0; (v = lookup_at(subjects, i)); i++)
+        if (lookup_action(v, noun, name))
+            print_summary(v, to);
 }
 
 void help_starting(const struct admin_subject *const *subjects, const char *prefix, FILE *to)
@@ -93,11 +118,12 @@ void help_starting(const struct admin_subject *const *subjects, const char *pref
 
 void help_verbs(const struct admin_subject *const *subjects)
 {
+    char name[LOOKUP_NAME_SIZE];
     help_daily(subjects);
     for (; *subjects; subjects++) {
         printf("\n%s\n", (*subjects)->title);
         for (const struct admin_verb *const *v = (*subjects)->verbs; *v; v++)
-            printf("   %-24s %s\n", (*v)->name, (*v)->meaning);
+            printf("   %-23s  %s\n", lookup_spell(*v, name), (*v)->meaning);
     }
 }
 
@@ -116,7 +142,7 @@ void help_options(const struct admin_verb *v)
     for (uint32_t i = 0; (o = admin_option_at(v, i)); i++) {
         takes_time |= strstr(o->name, "imestamp") || strstr(o->meaning, "this time");
         printf(o->letter ? " -%c," : "    ", o->letter);
-        printf("--%-24s %s%s", o->name, admin_option_meaning(o), required(o));
+        printf("--%-24s %s%s", o->name, admin_option_meaning(o), help_marks(o));
         const char *alias = admin_option_alias(v, o);
         printf(alias != o->name && strchr(name, ' ') ? " (also --%s)\n" : "\n", alias);
     }
@@ -144,17 +170,18 @@ static void roff(const char *text)
 
 static void man_verb(const struct admin_verb *v)
 {
-    printf("\n.SS %s\n", v->name);
+    char name[LOOKUP_NAME_SIZE];
+    printf("\n.SS %s\n", lookup_spell(v, name));
     roff(v->meaning);
     putchar('.');
-    roff(effect(v));
+    roff(help_effect(v));
     if (examples_find(v)) {
         printf("\n.br\nExample: mqadmin ");
         roff(examples_find(v));
     }
     for (const struct admin_option *o = v->options; o->name; o++) {
-        printf("\n.TP\n\\fB\\-%c\\fR, \\fB\\-\\-%s\\fI%s\\fR%s\n", o->letter, o->name, argument(o),
-               required(o));
+        printf("\n.TP\n\\fB\\-%c\\fR, \\fB\\-\\-%s\\fI%s\\fR%s\n", o->letter, o->name, help_argument(o),
+               help_marks(o));
         roff(admin_option_meaning(o));
     }
 }
@@ -162,10 +189,10 @@ static void man_verb(const struct admin_verb *v)
 void help_man(const struct admin_subject *const *subjects)
 {
     printf(".TH MQADMIN 1 \"\" LedgerMQ\n.nh\n.ds AD l\n.ad l\n"
-           ".SH NAME\nmqadmin \\- " PURPOSE "\n"
+           ".SH NAME\nmqadmin \\- " HELP_PURPOSE "\n"
            ".SH SYNOPSIS\n\\fBmqadmin\\fR \\fIsubcommand\\fR [\\fIoptions\\fR]\n"
            ".SH DESCRIPTION");
-    for (const char *const *paragraph = description; *paragraph; paragraph++) {
+    for (const char *const *paragraph = help_description; *paragraph; paragraph++) {
         printf("\n.PP\n");
         roff(*paragraph);
     }
@@ -181,57 +208,4 @@ void help_man(const struct admin_subject *const *subjects)
         roff(why);
     }
     putchar('\n');
-}
-
-/* ---- docs/reference/mqadmin.md ---- */
-
-static bool same_option(const struct admin_option *a, const struct admin_option *b)
-{
-    return a->name && b->name && a->letter == b->letter && a->kind == b->kind && !strcmp(a->name, b->name) &&
-           !strcmp(a->meaning, b->meaning);
-}
-
-static bool is_alias(const struct admin_verb *v, const struct admin_verb *of)
-{
-    size_t i = 0;
-    while (same_option(&v->options[i], &of->options[i]))
-        i++;
-    return v->run == of->run && i > 0 && !v->options[i].name && !of->options[i].name;
-}
-
-static const struct admin_option target_options[] = {TARGET_OPTIONS};
-
-/* Prints one subcommand. `previous` is the one before it in its subject, or NULL. */
-static void markdown_verb(const struct admin_verb *v, const struct admin_verb *previous)
-{
-    printf("\n### %s\n\n%s.%s", v->name, v->meaning, effect(v));
-    if (previous && is_alias(v, previous)) {
-        printf(" Takes the options of `%s`.\n", previous->name);
-        return;
-    }
-    const struct admin_option *o = v->options;
-    bool targets = same_option(&o[0], &target_options[0]) && same_option(&o[1], &target_options[1]);
-    o += targets ? 2 : 0;
-    printf("%s\n%s", targets ? " Takes a [target](#targets)." : "", o->name ? "\n" : "");
-    for (; o->name; o++)
-        printf("- `-%c`, `--%s%s`%s: %s\n", o->letter, o->name, argument(o), required(o),
-               admin_option_meaning(o));
-}
-
-void help_markdown(const struct admin_subject *const *subjects)
-{
-    printf("# mqadmin: " PURPOSE "\n");
-    for (const char *const *paragraph = description; *paragraph; paragraph++)
-        printf("\n%s\n", *paragraph);
-    printf("\n## Targets\n\nA target is one broker (`-b`, `--brokerAddr VALUE`), or all brokers of a cluster "
-           "(`-c`, `--clusterName VALUE`).\n");
-    for (; *subjects; subjects++) {
-        printf("\n## %s\n", (*subjects)->title);
-        for (const struct admin_verb *const *v = (*subjects)->verbs; *v; v++)
-            markdown_verb(*v, v == (*subjects)->verbs ? NULL : v[-1]);
-    }
-    printf("\n## Unsupported RocketMQ subcommands\n\n| Subcommands | Reason |\n|---|---|\n");
-    const char *verbs, *why;
-    for (uint32_t i = 0; (verbs = refused_at(i, &why)); i++)
-        printf("| %s | %s |\n", verbs, why);
 }

@@ -12,7 +12,8 @@
 #define ROCKETMQ_TOPIC_LIST "topicList"
 #define OUR_TOPIC_LIST      "topicsList"
 
-const char *const lookup_nouns[] = {"topic", "group", "user", "message", "dlq", "profile", NULL};
+const char *const lookup_nouns[] = {"topic", "group", "message", "dlq",     "timer",   "tx",
+                                    "user",  "role",  "quota",   "cluster", "profile", NULL};
 
 /* Other tools have these words for our subcommands and actions. */
 static const struct synonym {
@@ -23,7 +24,7 @@ static const struct synonym {
                 {"tail", "consume sub subscribe read follow"},
                 {"produce", "pub publish send"},
                 {"doctor", "health status check"},
-                {"clusterList", "brokers cluster"},
+                {"clusterList", "brokers"},
                 {"groupReset", "seek rewind reset"},
                 {"userAllow", "grant acl"},
                 {"profileList", "context"},
@@ -121,10 +122,17 @@ static const char *split(const char *name, char first[LOOKUP_NAME_SIZE])
 const char *lookup_spell(const struct admin_verb *v, char text[LOOKUP_NAME_SIZE])
 {
     const char *action = split(v->name, text), *noun = lookup_noun(text);
-    if (!noun || !action[0] || strcmp(v->name, ROCKETMQ_TOPIC_LIST) == 0)
+    bool is_one_word = action[0] && !action[1 + strspn(action + 1, LOWER_CASE)];
+    if (!noun || !is_one_word || strcmp(v->name, ROCKETMQ_TOPIC_LIST) == 0)
         return join(v->name, "", text);
     snprintf(text, LOOKUP_NAME_SIZE, "%s %c%s", noun, tolower((unsigned char)action[0]), action + 1);
     return text;
+}
+
+const char *lookup_action(const struct admin_verb *v, const char *noun, char text[LOOKUP_NAME_SIZE])
+{
+    size_t len = strcspn(lookup_spell(v, text), " ");
+    return text[len] && str_is((struct str){text, len}, noun) ? text + len + 1 : NULL;
 }
 
 /* ---- guesses ---- */

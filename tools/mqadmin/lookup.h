@@ -6,7 +6,7 @@
 
 #define LOOKUP_NAME_SIZE ADMIN_NAME_SIZE
 
-/* The subcommands that begin with one of these are shown as two words. NULL ends the list. */
+/* A subcommand whose name is one of these and one more word is shown as two words. NULL ends the list. */
 extern const char *const lookup_nouns[];
 
 /* Returns the subcommands for `at` from 0 on, and NULL after the last. */
@@ -23,6 +23,8 @@ const struct admin_verb *lookup_take(const struct admin_subject *const *subjects
 const char *lookup_noun(const char *word);
 /* Returns `text`, with the name as help shows it: "topic create", but "updateTopic". */
 const char *lookup_spell(const struct admin_verb *v, char text[LOOKUP_NAME_SIZE]);
+/* Returns the second word of that spelling, which lies in `text`, if the first is `noun`. Otherwise it returns NULL. */
+const char *lookup_action(const struct admin_verb *v, const char *noun, char text[LOOKUP_NAME_SIZE]);
 /* Returns the subcommand that the first one or two words probably mean, or NULL. */
 const struct admin_verb *lookup_guess(const struct admin_subject *const *subjects, char *const *words);
 

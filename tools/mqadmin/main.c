@@ -129,7 +129,7 @@ static int no_such_verb(char **words)
     bool has_action = noun && words[1] && words[1][0] != '-';
     if (noun && !has_action) {
         report_notice("%s needs an action:", noun);
-        help_starting(subjects, noun, stderr);
+        help_actions(subjects, noun, stderr);
         return EXIT_USAGE;
     }
     char name[LOOKUP_NAME_SIZE];
@@ -138,9 +138,11 @@ static int no_such_verb(char **words)
     if (guess)
         fprintf(stderr, "did you mean \"%s\"?\n", lookup_spell(guess, name));
     else
-        fprintf(stderr, "mqadmin help lists them\n");
-    if (words[0][0] != '\0')
-        help_starting(subjects, noun ? noun : words[0], stderr);
+        fprintf(stderr, "mqadmin help all lists them\n");
+    if (noun)
+        help_actions(subjects, noun, stderr);
+    else if (words[0][0] != '\0')
+        help_starting(subjects, words[0], stderr);
     return EXIT_USAGE;
 }
 
@@ -150,7 +152,7 @@ static int help(char **words)
     static const struct {
         const char *name;
         help_page *print;
-    } pages[] = {{"", help_verbs},
+    } pages[] = {{"", help_daily},
                  {"all", help_verbs},
                  {"man", help_man},
                  {"markdown", help_markdown},
@@ -164,7 +166,7 @@ static int help(char **words)
         }
     if (lookup_noun(about) && (!words[1] || asks_for_help(words[1]))) {
         printf("usage: mqadmin %s <action> [NAME] [options]\n", lookup_noun(about));
-        help_starting(subjects, lookup_noun(about), stdout);
+        help_actions(subjects, lookup_noun(about), stdout);
         return EXIT_SUCCESS;
     }
     char typed[ADMIN_NAME_SIZE];

@@ -119,10 +119,10 @@ def shrink_failure(options, name, history, result):
 
 
 def known_commands():
-    manual = subprocess.check_output([BIN / "mqadmin", "help", "markdown"], text=True)
+    completion = subprocess.check_output([BIN / "mqadmin", "help", "zsh"], text=True)
     usage = subprocess.check_output([BIN / "mqrecover", "--help"], text=True)
     known = set(re.findall(r"mqrecover [\w-]+", usage))
-    for name, _, text in (section.partition("\n") for section in manual.split("\n### ")):
+    for name, text in re.findall(r"^(\w+)\) _arguments(.*?) ;;$", completion, re.M | re.S):
         known |= {f"mqadmin {name}", *(f"mqadmin {name} {option}" for option in re.findall(r"--\w+", text))}
     return known
 

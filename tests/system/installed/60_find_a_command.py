@@ -23,12 +23,24 @@ def complete(user, line):
     return done.stdout.split()
 
 
-def help_begins_with_one_screen(root):
+def all_names(user):
+    return re.findall(r"^   (\w+(?: \w+)?)  ", user.admin("help all"), re.M)
+
+
+def help_is_one_screen(root):
     user = ShellUser(root)
     screen = user.admin("--help")
-    assert screen == user.admin("", 2) and user.admin("help").startswith(screen)
+    assert screen == user.admin("", 2) == user.admin("help")
     assert len(screen.splitlines()) < 24 and max(map(len, screen.splitlines())) <= 100, screen
-    assert "topic create" in screen and len(re.findall(r"^  \w", screen, re.M)) == 12, screen
+    shown = {f"{noun} {action}" for noun, actions in re.findall(r"^  (\w+) +([a-z, ]+)$", screen, re.M)
+             for action in actions.split(", ")}
+    assert {"topic list", "group lag", "dlq resend", "tx list", "cluster list"} <= shown, screen
+    assert shown == {name for name in all_names(user) if " " in name}
+    assert {"updateTopic", "topicList", "clusterRT"} <= set(all_names(user))
+    for page in "all", "man", "markdown", "topic":
+        assert "topic list" in (text := user.admin(f"help {page}")) and "topicsList" not in text, page
+    assert complete(user, "topics") == [] and "'topicsList:" not in user.admin("help zsh")
+    assert user.admin("topicsList -h") == user.admin("topic list -h")
     assert "group alter" in user.admin("group -h") == user.admin("help group")
     assert "--retention" in user.admin("help topic alter") == user.admin("topic alter -h")
     assert user.admin("version") == user.admin("--version")
@@ -37,7 +49,7 @@ def help_begins_with_one_screen(root):
 def every_subcommand_has_an_example_that_parses(root):
     """A final -h prints the help only if all words before it were understood."""
     user = ShellUser(root)
-    names = re.findall(r"^   (\w+) ", user.admin("help"), re.M)
+    names = all_names(user)
     assert len(names) > 100
     for name in names:
         usage = user.admin(f"{name} -h")
@@ -105,6 +117,6 @@ def completion_knows_names(root):
 
 
 if __name__ == "__main__":
-    TESTS = (help_begins_with_one_screen, every_subcommand_has_an_example_that_parses, near_misses_get_a_suggestion,
+    TESTS = (help_is_one_screen, every_subcommand_has_an_example_that_parses, near_misses_get_a_suggestion,
              errors_name_what_was_typed, short_commands_share_their_option_names, completion_knows_names)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -232,22 +232,33 @@ def test_watch_outlives_errors_and_ends_with_its_reader(root):
 
 def test_manual_and_completion(root):
     page = {name: admin("help", name, namesrv=False) for name in ("markdown", "man", "bash", "zsh")}
-    verbs = re.findall(r"^   (\w+) ", admin("help", namesrv=False), re.M)
-    assert len(set(verbs)) == len(verbs) > 50
-    assert re.findall(r"^\.SS (\w+)", page["man"], re.M) == re.findall(r"^(\w+)\) _arguments", page["zsh"], re.M) == verbs
-    sections = {section.split()[0]: section for section in page["markdown"].split("### ")[1:]}
-    for verb, man in zip(verbs, page["man"].split("\n.SS ")[1:], strict=True):
-        letters = re.findall(r"^\\fB\\-(.)\\fR, ", man, re.M)
-        assert len({*letters, "n", "h"}) == len(letters) + 2, man
-        alias = re.search(r"Takes the options of `(\w+)`", sections[verb])
-        section = sections[alias[1] if alias else verb]
-        assert ["b", "c"] * ("(#targets)" in section) + re.findall(r"^- `-(.)`", section, re.M) == letters, section
+    names = re.findall(r"^   (\w+(?: \w+)?)  ", admin("help", "all", namesrv=False), re.M)
+    verbs = re.findall(r"^(\w+)\) _arguments", page["zsh"], re.M)
+    assert len(set(names)) == len(names) == len(verbs) > 50
+    assert re.findall(r"^\.SS (.+)", page["man"], re.M) == names
+    introduction, *sections = page["markdown"].split("### ")
+    sections = dict(section.split("\n", 1) for section in sections)
+    option = re.compile(r"^- `-(.)`, `--([\w-]+)", re.M)
+    common = {name: letter for letter, name in option.findall(introduction)}
+
+    def documented(name):
+        """Returns the options that a reader of the reference finds for a subcommand."""
+        takes = sections[name].split("\n")[1].partition(" Takes ")[2]
+        base = re.search(r"the options of `([\w ]+)`", takes)
+        return [*(documented(base[1]) if base else ()), *option.findall(sections[name]),
+                *((common[taken], taken) for taken in re.findall(r"`--([\w-]+)`", takes))]
+
+    for name, man in zip(names, page["man"].split("\n.SS ")[1:], strict=True):
+        options = re.findall(r"^\\fB\\-(.)\\fR, \\fB\\-\\-([\w-]+)", man, re.M)
+        assert len({"n", "h", *(letter for letter, _ in options)}) == len(options) + 2, man
+        assert sorted(documented(name)) == sorted(options), name
+    assert page["markdown"].count("`--cluster VALUE`: the cluster (the only one)") == 1
 
     def complete(*words):
         script = page["bash"] + 'COMP_LINE="mqadmin $*"; COMP_POINT=${#COMP_LINE}; _mqadmin "$0"; echo "${COMPREPLY[@]}"'
         return subprocess.check_output(["bash", "-c", script, MQADMIN, *words], text=True).split()
 
-    nouns = "topic", "group", "user", "message", "dlq", "profile"
+    nouns = "topic", "group", "message", "dlq", "timer", "tx", "user", "role", "quota", "cluster", "profile"
     assert complete("") == ["help", "version", *nouns, *(verb for verb in verbs if not verb.startswith(nouns))]
     assert complete("topicR") == ["topicRoute"]
     assert complete("deleteTopic", "-t", "T", "--d") == ["--discard", "--dry-run"] and complete("importMessages", "-f", "") == []
