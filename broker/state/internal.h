@@ -29,6 +29,7 @@
 #include "broker/state/state.h"
 #include "broker/state/static/static.h"
 #include "broker/state/tables.h"
+#include "broker/state/tables/dispositions.h"
 #include "broker/state/tables/remains.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
@@ -126,6 +127,12 @@ struct lease_table {
     uint8_t outcomes[LEASE_OUTCOMES]; /* Of the steps of the last entry. */
 };
 
+/* See dispositions.c. */
+struct dispositions {
+    struct disposition_rec *queues; /* a hash table */
+    uint32_t count;                 /* of their ranges */
+};
+
 /* See readers.c. */
 struct known_readers {
     struct known_reader *rows;               /* a hash table */
@@ -142,14 +149,15 @@ struct topic_rec {
         uint64_t store_ms;
         bool is_unsaved;
     } last_send;
-    uint64_t last_due_ms;            /* See agenda.c. */
-    struct cursors *cursors;         /* of all groups on this topic */
-    struct cursors *found_cursors;   /* the last of them that was searched for, or NULL */
-    struct lock *locks;              /* of its queues: a hash table */
-    struct lease_queue_rec *leases;  /* of all groups on this topic: a list */
-    uint32_t fifo_lease_queues;      /* So many of them are consumed in order. */
-    struct archived_topic *archived; /* It is NULL until the archive has some of it. */
-    struct sorted bans, modes;       /* its rows in state.bans and state.request_modes */
+    uint64_t last_due_ms;                 /* See agenda.c. */
+    struct cursors *cursors;              /* of all groups on this topic */
+    struct cursors *found_cursors;        /* the last of them that was searched for, or NULL */
+    struct lock *locks;                   /* of its queues: a hash table */
+    struct lease_queue_rec *leases;       /* of all groups on this topic: a list */
+    uint32_t fifo_lease_queues;           /* So many of them are consumed in order. */
+    struct disposition_rec *dispositions; /* of all groups on this topic: a list */
+    struct archived_topic *archived;      /* It is NULL until the archive has some of it. */
+    struct sorted bans, modes;            /* its rows in state.bans and state.request_modes */
     UT_hash_handle by_uid;
 };
 
@@ -290,6 +298,7 @@ struct state {
     struct light_store light;
     struct known_readers readers;
     struct claim_mark *claim_marks; /* a hash table */
+    struct dispositions dispositions;
     struct peer_groups peer_groups;
     struct retention_state retention;
     struct receipt_row *receipts;                  /* a hash table */
@@ -495,9 +504,15 @@ void catalogue_publish_changes(struct state *s, const struct entry *e);
 /* ---- offsets.c ---- The queues exist. */
 /* So many more offsets of one group on one topic fit. False: refused. */
 bool offsets_have_room(struct state *s, uint32_t count);
-/* In memory and in the checkpoint. */
+/* In memory and in the checkpoint. The group has acknowledged the messages that it passes. */
 void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
                 struct reset_mark mark);
+/* The same, but nobody has acknowledged the messages that it passes: they get the disposition `kind`. */
+void offset_pass(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                 struct reset_mark mark, enum disposition_kind kind);
+/* Returns true if every message below the offset that the group has not acknowledged has a disposition. */
+bool offset_is_accounted(const struct state *s, const struct topic_rec *t, struct str group,
+                         uint32_t queue_id);
 /* Commits the offset that POP consumption has reached. Returns false if it is a new one and does not fit. */
 bool offset_follow(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id,
                    uint64_t offset);

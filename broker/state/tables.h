@@ -48,6 +48,7 @@ struct offset_move {
     struct str group;
     uint32_t queue_id;
     uint64_t offset;
+    bool is_by_operator; /* of OFFSET_RESET */
 };
 
 /* An operator's reset of one group on one topic. */
@@ -99,19 +100,20 @@ struct table {
 };
 
 /* Loaded in this order, since later records name what earlier ones made; released in the opposite order. */
-#define TABLES(row)                                                                                         \
-    row(meta) row(migration) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal)      \
-        row(tombstones) row(offsets) row(locks) row(agenda) row(recalls) row(halves) row(needed)            \
-            row(outcomes) row(repeats) row(age) row(range) row(totals) row(overrides) row(bans) row(drains) \
-                row(resizes) row(accounts) row(request_modes) row(lease_queues) row(lease_pages) row(light) \
-                    row(lite_subscriptions) row(quotas) row(readers) row(history_change) row(pop_filters)   \
-                        row(peer_groups) row(archive) row(archive_objects) row(archived_topics)             \
-                            row(static_topics) row(deleted_static_topics) row(retention) row(catalogue)     \
-                                row(receipts) row(identity) row(claim_marks) row(carried) row(last_due)
+#define TABLES(row)                                                                                          \
+    row(meta) row(migration) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal)       \
+        row(tombstones) row(offsets) row(dispositions) row(locks) row(agenda) row(recalls) row(halves)       \
+            row(needed) row(outcomes) row(repeats) row(age) row(range) row(totals) row(overrides) row(bans)  \
+                row(drains) row(resizes) row(accounts) row(request_modes) row(lease_queues) row(lease_pages) \
+                    row(light) row(lite_subscriptions) row(quotas) row(readers) row(history_change)          \
+                        row(pop_filters) row(peer_groups) row(archive) row(archive_objects)                  \
+                            row(archived_topics) row(static_topics) row(deleted_static_topics)               \
+                                row(retention) row(catalogue) row(receipts) row(identity) row(claim_marks)   \
+                                    row(carried) row(last_due)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)
-#define TABLES_MAX 48u
+#define TABLES_MAX 56u
 extern const struct table *const tables_all[]; /* NULL at the end */
 
 /* Whose kind it is; NULL: this program does not know it. */

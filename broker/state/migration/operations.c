@@ -63,8 +63,10 @@ static void settle(struct state *s, uint64_t source_position)
 
 static void import_offset(struct state *s, const struct checked_op *o)
 {
-    tables_move_offset(s, &(struct offset_move){OFFSET_REMOVED, o->topic, o->op.group, o->op.queue_id, 0});
-    offset_put(s, o->topic, o->op.group, o->op.queue_id, o->op.offset, (struct reset_mark){0});
+    tables_move_offset(
+        s, &(struct offset_move){OFFSET_REMOVED, o->topic, o->op.group, o->op.queue_id, 0, false});
+    offset_pass(s, o->topic, o->op.group, o->op.queue_id, o->op.offset, (struct reset_mark){0},
+                DISPOSITION_IMPORTED);
 }
 
 static void import_lease(struct state *s, const Ledgermq__Command__MigrationAppend *command,
@@ -77,6 +79,9 @@ static void import_lease(struct state *s, const Ledgermq__Command__MigrationAppe
                           .pop_ms = op->pop_ms,
                           .attempt = MAX(op->count, 1)};
     lease_import(s, o->topic, op->group, op->queue_id, &lease, command->lease_ms);
+    const struct disposition_queue q = {op->group, &o->topic->t, op->queue_id};
+    if (state_lease(state_lease_queue(s, q.group, q.topic, q.queue_id), op->offset))
+        dispositions_erase(s, &q, op->offset, op->offset + 1, DISPOSITION_BIT(DISPOSITION_IMPORTED));
 }
 
 bool operations_apply(struct state *s, const struct entry *e,

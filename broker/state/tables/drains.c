@@ -202,7 +202,8 @@ static bool hand_back(struct state *s, const struct entry *e, const struct drain
     struct topic_rec *source = topics_find_uid(s, d->source->uid);
     for (uint32_t i = 0; d->group[0] && i < drain_queues(d); i++) {
         uint64_t offset = MAX(d->next[i], offset_or_zero(s, source, str_of(d->group), i));
-        offset_put(s, source, str_of(d->group), i, offset, (struct reset_mark){e->index, offset, 0});
+        offset_pass(s, source, str_of(d->group), i, offset, (struct reset_mark){e->index, offset, 0},
+                    DISPOSITION_RELAYED);
     }
     return true;
 }

@@ -11,6 +11,9 @@
  * A group that reads a topic reads the queues that the topic gets later from their first message. Its consumers
  * learn of new queues after their producers did, or days later when they were stopped meanwhile. If they began at
  * the end, the messages until then would be lost for the group.
+ *
+ * From LEVEL_OWED on, every move of an offset keeps the dispositions true (dispositions.h). An offset is accounted if
+ * each message below it that was not acknowledged has one. Older offsets become so when they first move.
  */
 #include <sys/param.h>
 #include <utlist.h>
@@ -22,6 +25,14 @@
 
 #define CURSORS_KEY_MAX (4 + GROUP_NAME_MAX)
 
+/* The bits of a record's last byte. */
+#define FLAG_PASSED_EARLIER_PIECES 1u
+#define FLAG_ACCOUNTED             2u
+
+/* These may lie ahead of an offset that went back, and say nothing once the group has acknowledged the message. */
+#define DISPOSITIONS_ENDED_BY_ACK \
+    (DISPOSITION_BIT(DISPOSITION_CONSUMED) | DISPOSITION_BIT(DISPOSITION_UNKNOWN))
+
 /* The offsets of one group on one topic. Only queues with an offset have a row: a group that reads one queue of 65,536
  * costs one row. */
 struct cursors {
@@ -30,6 +41,7 @@ struct cursors {
     struct group_cursors *group;
     struct progress_row *rows; /* the same as p.rows */
     struct reset_mark *marks;  /* one for each row, with entry 0 for none; NULL until the first reset */
+    bool *is_accounted;        /* one for each row */
     struct topic_use use;
     uint32_t cap;
     uint32_t queues; /* that the topic had when the group told its first offset: later ones begin at 0 */
@@ -117,6 +129,7 @@ static void cursors_remove(struct state *s, struct cursors *c)
     s->offset_removals++;
     s->offsets_edition++;
     free(c->marks);
+    free(c->is_accounted);
     free(c->rows);
     free(c);
 }
@@ -127,7 +140,7 @@ static void cursors_drop(struct state *s, struct cursors *c)
         struct key key = key_of_group(offsets_table.letter, c->topic->t.uid, c->rows[i].queue_id, c->p.group);
         delta_delete(&s->delta, &key);
         tables_move_offset(
-            s, &(struct offset_move){OFFSET_REMOVED, c->topic, c->p.group, c->rows[i].queue_id, 0});
+            s, &(struct offset_move){OFFSET_REMOVED, c->topic, c->p.group, c->rows[i].queue_id, 0, false});
     }
     traffic_note(s, c->topic, NULL);
     cursors_remove(s, c);
@@ -169,12 +182,15 @@ static struct progress_row *cursor_set(struct state *s, struct cursors *c, uint3
     if (c->p.count == c->cap) {
         c->cap += c->cap < 8 ? 4 : c->cap / 2;
         c->p.rows = c->rows = mem_resize(c->rows, c->cap, sizeof *c->rows);
+        c->is_accounted = mem_resize(c->is_accounted, c->cap, sizeof *c->is_accounted);
         if (c->marks)
             c->marks = mem_resize(c->marks, c->cap, sizeof *c->marks);
     }
     uint32_t place = cursor_place(c, queue_id);
     memmove(c->rows + place + 1, c->rows + place, (c->p.count - place) * sizeof *c->rows);
     c->rows[place] = (struct progress_row){.offset = offset, .queue_id = queue_id};
+    memmove(c->is_accounted + place + 1, c->is_accounted + place, (c->p.count - place) * sizeof(bool));
+    c->is_accounted[place] = false;
     if (c->marks) {
         memmove(c->marks + place + 1, c->marks + place, (c->p.count - place) * sizeof *c->marks);
         c->marks[place] = (struct reset_mark){0};
@@ -201,6 +217,12 @@ static void mark_set(struct cursors *c, uint32_t queue_id, struct reset_mark mar
         c->marks[cursor_place(c, queue_id)] = mark;
 }
 
+static uint8_t flags_of(const struct cursors *c, const struct progress_row *row)
+{
+    return (uint8_t)((row->passed_earlier_pieces ? FLAG_PASSED_EARLIER_PIECES : 0) |
+                     (c->is_accounted[row - c->rows] ? FLAG_ACCOUNTED : 0));
+}
+
 static void cursor_save(struct state *s, const struct cursors *c, const struct progress_row *row)
 {
     const struct reset_mark *mark = mark_find(c, row->queue_id);
@@ -214,16 +236,46 @@ static void cursor_save(struct state *s, const struct cursors *c, const struct p
         put_le64(fields + 28, mark->until_ms);
         len = 36;
     }
-    if (row->passed_earlier_pieces)
-        fields[len++] = 1;
+    if (flags_of(c, row) != 0)
+        fields[len++] = flags_of(c, row);
     struct key key = key_of_group(offsets_table.letter, c->topic->t.uid, row->queue_id, c->p.group);
     delta_put(&s->delta, &key, fields, len);
 }
 
-static void cursor_put(struct state *s, struct cursors *c, uint32_t queue_id, uint64_t offset,
-                       struct reset_mark mark)
+/* Records that the offset moves to `to`, because of `cause`. DISPOSITION_CONSUMED stands for a consumer's own move.
+ * Returns true if the new offset is accounted. */
+static bool account_move(struct state *s, const struct cursors *c, uint32_t queue_id, uint64_t to,
+                         enum disposition_kind cause)
 {
+    if (s->level < LEVEL_OWED)
+        return false;
+    const struct disposition_queue q = {c->p.group, c->p.topic, queue_id};
+    const struct progress_row *row = cursor_find(c, queue_id);
+    uint64_t from = row ? row->offset : 0;
+    bool is_accounted =
+        !row || c->is_accounted[row - c->rows] || dispositions_fill(s, &q, 0, from, DISPOSITION_UNKNOWN);
+    if (to < from) {
+        /* What the group had finished stays so. What it had passed otherwise waits for it again, but a consumer's
+         * late commit does not undo an operator's skip. */
+        uint32_t undone = DISPOSITION_BIT(DISPOSITION_RESET) | DISPOSITION_BIT(DISPOSITION_BEFORE_START) |
+                          (cause != DISPOSITION_CONSUMED ? DISPOSITION_BIT(DISPOSITION_SKIPPED) : 0);
+        if (is_accounted)
+            (void)dispositions_fill(s, &q, to, from, DISPOSITION_CONSUMED);
+        dispositions_erase(s, &q, to, from, undone);
+        return is_accounted;
+    }
+    if (cause != DISPOSITION_CONSUMED)
+        return dispositions_fill(s, &q, from, to, cause) && is_accounted;
+    dispositions_erase(s, &q, from, to, DISPOSITIONS_ENDED_BY_ACK);
+    return is_accounted;
+}
+
+static void cursor_put(struct state *s, struct cursors *c, uint32_t queue_id, uint64_t offset,
+                       struct reset_mark mark, enum disposition_kind cause)
+{
+    bool is_accounted = account_move(s, c, queue_id, offset, cause);
     const struct progress_row *row = cursor_set(s, c, queue_id, offset);
+    c->is_accounted[row - c->rows] = is_accounted;
     mark_set(c, queue_id, mark);
     cursor_save(s, c, row);
 }
@@ -235,7 +287,7 @@ static void pass_retired_queues(struct state *s, struct cursors *c)
     const struct topic_rec *t = c->topic;
     for (uint32_t i = topic_queues(&t->t); t->t.resize && i < t->t.queue_count; i++)
         if (t->queues[i].max > 0 && s->offset_count + 1 < s->limits->offsets)
-            cursor_put(s, c, i, t->queues[i].max, (struct reset_mark){0});
+            cursor_put(s, c, i, t->queues[i].max, (struct reset_mark){0}, DISPOSITION_BEFORE_START);
 }
 
 static struct cursors *cursors_open(struct state *s, struct topic_rec *t, struct str group)
@@ -248,17 +300,28 @@ static struct cursors *cursors_open(struct state *s, struct topic_rec *t, struct
     return c;
 }
 
-void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
-                struct reset_mark mark)
+void offset_pass(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                 struct reset_mark mark, enum disposition_kind kind)
 {
     struct cursors *c = cursors_open(s, t, group);
     const struct progress_row *row = t->leases ? cursor_find(c, queue_id) : NULL;
     if (row) {
-        bool is_reset = mark.entry == s->place.index + 1 || offset < row->offset;
-        tables_move_offset(
-            s, &(struct offset_move){is_reset ? OFFSET_RESET : OFFSET_ADVANCED, t, group, queue_id, offset});
+        bool is_by_operator = mark.entry == s->place.index + 1,
+             is_reset = is_by_operator || offset < row->offset;
+        tables_move_offset(s, &(struct offset_move){is_reset ? OFFSET_RESET : OFFSET_ADVANCED, t, group,
+                                                    queue_id, offset, is_by_operator});
     }
-    cursor_put(s, c, queue_id, offset, mark);
+    cursor_put(s, c, queue_id, offset, mark, kind);
+}
+
+void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
+                struct reset_mark mark)
+{
+    /* A group's place is stored before its first message. Only a later queue begins at 0 without a row. */
+    const struct cursors *c = cursors_find(s, t, group);
+    bool has_begun = cursor_find(c, queue_id) || (c && queue_id >= c->queues);
+    offset_pass(s, t, group, queue_id, offset, mark,
+                has_begun ? DISPOSITION_CONSUMED : DISPOSITION_BEFORE_START);
 }
 
 static void offset_delete(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id)
@@ -266,11 +329,13 @@ static void offset_delete(struct state *s, struct topic_rec *t, struct str group
     struct cursors *c = cursors_find(s, t, group);
     if (!cursor_find(c, queue_id))
         return;
-    tables_move_offset(s, &(struct offset_move){OFFSET_REMOVED, t, group, queue_id, 0});
+    tables_move_offset(s, &(struct offset_move){OFFSET_REMOVED, t, group, queue_id, 0, false});
+    (void)account_move(s, c, queue_id, 0, DISPOSITION_RESET);
     struct key key = key_of_group(offsets_table.letter, t->t.uid, queue_id, group);
     delta_delete(&s->delta, &key);
     uint32_t place = cursor_place(c, queue_id), behind = --c->p.count - place;
     memmove(c->rows + place, c->rows + place + 1, behind * sizeof *c->rows);
+    memmove(c->is_accounted + place, c->is_accounted + place + 1, behind * sizeof(bool));
     if (c->marks)
         memmove(c->marks + place, c->marks + place + 1, behind * sizeof *c->marks);
     s->offset_count--;
@@ -300,7 +365,8 @@ bool offset_follow(struct state *s, struct topic_rec *t, struct str group, uint3
         return false;
     if (!row || row->offset != offset)
         cursor_put(s, c ? c : cursors_open(s, t, group), queue_id, offset,
-                   mark_after(s, mark_find(c, queue_id), offset));
+                   mark_after(s, mark_find(c, queue_id), offset),
+                   row ? DISPOSITION_CONSUMED : DISPOSITION_BEFORE_START);
     return true;
 }
 
@@ -435,7 +501,8 @@ static void apply_reset(struct state *s, const struct entry *e, const ProtobufCM
         const Ledgermq__Command__OffsetReset *q = reset->queues[i];
         struct reset_mark mark = {.entry = e->index, .offset = (uint64_t)q->offset};
         if (q->offset >= 0)
-            offset_put(s, topics_find_uid(s, q->topic_uid), group, q->queue_id, mark.offset, mark);
+            offset_pass(s, topics_find_uid(s, q->topic_uid), group, q->queue_id, mark.offset, mark,
+                        DISPOSITION_RESET);
     }
     for (size_t i = reset->n_queues; i-- > 0;) { /* from the end, where no rows have to move */
         const Ledgermq__Command__OffsetReset *q = reset->queues[i];
@@ -479,13 +546,17 @@ static int load(struct state *s, struct rd *key, struct rd *value)
         mark.until_ms = rd_le64(value);
     }
     bool has_flag = rd_left(value) > 0;
-    if ((has_flag && rd_u8(value) != 1) || !t || queue_id >= t->t.queue_count || !group_name_ok(group) ||
-        value->bad || rd_left(value) > 0 || offset > INT64_MAX)
+    uint8_t flags = has_flag ? rd_u8(value) : 0;
+    if ((has_flag && flags == 0) || flags > (FLAG_PASSED_EARLIER_PIECES | FLAG_ACCOUNTED) || !t ||
+        queue_id >= t->t.queue_count || !group_name_ok(group) || value->bad || rd_left(value) > 0 ||
+        offset > INT64_MAX)
         return ERR_DAMAGED;
     struct cursors *c = cursors_find(s, t, group);
     if (!c)
         c = cursors_add(s, t, group, queues);
-    cursor_set(s, c, queue_id, offset)->passed_earlier_pieces = has_flag;
+    struct progress_row *row = cursor_set(s, c, queue_id, offset);
+    row->passed_earlier_pieces = flags & FLAG_PASSED_EARLIER_PIECES;
+    c->is_accounted[row - c->rows] = flags & FLAG_ACCOUNTED;
     mark_set(c, queue_id, mark);
     return 0;
 }
@@ -496,8 +567,8 @@ static uint64_t digest(const struct state *s)
     for (const struct cursors *c = s->cursors; c; c = c->hh.next) {
         uint64_t h = digest_u64(digest_bytes(DIGEST_SEED, c->key, c->key_len), c->queues);
         for (uint32_t i = 0; i < c->p.count; i++) {
-            uint64_t row = digest_u64(digest_u64(h, c->rows[i].queue_id), c->rows[i].offset) +
-                           c->rows[i].passed_earlier_pieces;
+            uint64_t row =
+                digest_u64(digest_u64(h, c->rows[i].queue_id), c->rows[i].offset) + flags_of(c, &c->rows[i]);
             const struct reset_mark *mark = mark_find(c, c->rows[i].queue_id);
             sum += mark ? digest_u64(digest_u64(digest_u64(row, mark->entry), mark->offset), mark->until_ms)
                         : row;
@@ -538,6 +609,14 @@ uint64_t offset_in_queue(const struct state *s, const struct topic_rec *t, struc
 {
     uint64_t offset = offset_or_zero(s, t, group, queue_id), min = queue_oldest(s, t, queue_id);
     return MAX(offset, min);
+}
+
+bool offset_is_accounted(const struct state *s, const struct topic_rec *t, struct str group,
+                         uint32_t queue_id)
+{
+    const struct cursors *c = cursors_find(s, t, group);
+    const struct progress_row *row = cursor_find(c, queue_id);
+    return row && c->is_accounted[row - c->rows];
 }
 
 bool state_passed_earlier_pieces(const struct state *s, struct str group, const struct topic *t,
