@@ -556,6 +556,60 @@ START_TEST(an_index_that_cannot_be_read_keeps_the_log)
 }
 END_TEST
 
+static void replay(uint32_t kind, ProtobufCMessage *command)
+{
+    ck_assert_int_eq(rig_replay(kind, propose_pack(rig.f.proposals, command)), 0);
+}
+
+/* The archive takes the log up to its end, with some more messages of T. */
+static void extend_archive(void)
+{
+    Ledgermq__Command__ArchiveProgress progress = LEDGERMQ__COMMAND__ARCHIVE_PROGRESS__INIT;
+    Ledgermq__Command__ArchiveChange change = LEDGERMQ__COMMAND__ARCHIVE_CHANGE__INIT;
+    Ledgermq__Command__ArchiveAppend append = LEDGERMQ__COMMAND__ARCHIVE_APPEND__INIT;
+    store("Filler", 14, 70000);
+    progress.origin = change.origin = state_archive(rig.f.state)->head.origin;
+    progress.index = change.serial = state_applied(rig.f.state);
+    progress.end = change.to = rig.log_len;
+    replay(CMD_ARCHIVE_PROGRESS, &progress.base);
+    change.from = state_archive(rig.f.state)->head.end;
+    change.topics = (uint32_t[]){topic_named("T")->uid};
+    change.bytes = (uint64_t[]){100};
+    append.series = (uint64_t[]){0};
+    change.n_topics = change.n_bytes = append.n_series = 1;
+    append.change = &change;
+    replay(CMD_ARCHIVE_APPEND, &append.base);
+}
+
+/* Half of T is carried, and half is only in the archive. A deletion is due while the entry that gives the
+ * archive up waits for its commit. */
+START_TEST(a_queue_begins_behind_what_went_with_the_archive)
+{
+    commit("g", "T", 0, 0);
+    store("T", 6, 100);
+    turn_log_over();
+    Ledgermq__Command__ArchiveBegin first = LEDGERMQ__COMMAND__ARCHIVE_BEGIN__INIT;
+    first.origin = 1;
+    replay(CMD_ARCHIVE_BEGIN, &first.base);
+    store("T", 6, 100);
+    extend_archive();
+    begin_deletion(0);
+    finish_deletion();
+    extend_archive();
+    ck_assert(state_is_carried(topic_named("T")) && first_offset("T") == 0);
+
+    commit("g", "T", 0, 3);
+    rig.settings.archive.abandons = true;
+    rig.settings.log_max_bytes = rig.settings.clean_interval_ms = 1;
+    move_clock(SECOND_MS);
+    for (int turns = 0; turns < 1000; turns++)
+        turn();
+    finish_deletion();
+    ck_assert_uint_eq(state_archive(rig.f.state)->head.origin, 0);
+    ck_assert_uint_eq(first_offset("T"), 12);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("carry");
@@ -580,5 +634,6 @@ int main(void)
     tcase_add_test(tc, losses_are_counted_in_a_deletion_that_also_carries);
     tcase_add_test(tc, several_objects_are_rewritten_between_two_cuts);
     tcase_add_test(tc, an_index_that_cannot_be_read_keeps_the_log);
+    tcase_add_test(tc, a_queue_begins_behind_what_went_with_the_archive);
     return run_suite(suite);
 }
