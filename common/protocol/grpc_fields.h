@@ -8,7 +8,7 @@
 #define FIELD_GRPC "lmqGrpc"
 /* It is true in the pop of a push consumer, whose response then has at most one message of each FIFO key or lite topic.
  * SDKs work on a batch in parallel unless their group was orderly when they started, and Go's passes a failed message
- * even then. */
+ * even then. In a lite pop, a missing field counts as true. */
 #define FIELD_ONE_PER_KEY "lmqOnePerKey"
 /* In a send without a queue: NORMAL, FIFO, DELAY, TRANSACTION, LITE or PRIORITY
  * (broker/messaging/produce/typed_send.h). */

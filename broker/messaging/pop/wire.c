@@ -29,14 +29,15 @@ void pop_put_fields(const struct pop_request *request, struct remoting_out *out)
     remoting_put_i64(out, "bornTime", (int64_t)clock_wall_ms());
     put_if_any(out, "attemptId", request->attempt_id);
     put_if_any(out, "clientId", request->client_id);
-    put_if_true(out, FIELD_ONE_PER_KEY, request->is_one_per_key);
     if (out->code == POP_LITE_MESSAGE) {
+        remoting_put_bool(out, FIELD_ONE_PER_KEY, request->is_one_per_key);
         remoting_put_i64(out, "maxMsgNum", request->count_max);
         return;
     }
     remoting_put_i64(out, "queueId", request->queue_id);
     remoting_put_i64(out, "maxMsgNums", request->count_max);
     remoting_put_i64(out, "initMode", request->from_first ? POP_INIT_MIN : POP_INIT_MAX);
+    put_if_true(out, FIELD_ONE_PER_KEY, request->is_one_per_key);
     put_if_true(out, FIELD_GRPC, request->refuses_lite_group);
     put_if_any(out, "expType", request->expression_type);
     put_if_any(out, "exp", request->expression);

@@ -196,8 +196,7 @@ static struct pop_request read_pop(const struct remoting_cmd *cmd)
                                 .poll_ms = remoting_i64_or(cmd, "pollTime", 0),
                                 .max_attempts = remoting_i64_or(cmd, FIELD_MAX_ATTEMPTS, 0),
                                 .attempt_id = remoting_str(cmd, "attemptId"),
-                                .client_id = remoting_str(cmd, "clientId"),
-                                .is_one_per_key = remoting_bool_or(cmd, FIELD_ONE_PER_KEY, false)};
+                                .client_id = remoting_str(cmd, "clientId")};
 }
 
 static enum pop_order order_of(const struct remoting_cmd *cmd)
@@ -217,6 +216,7 @@ void handle_pop(struct request *req)
     request.expression_type = remoting_str(cmd, "expType");
     request.expression = remoting_str(cmd, "exp");
     request.order = order_of(cmd);
+    request.is_one_per_key = remoting_bool_or(cmd, FIELD_ONE_PER_KEY, false);
     request.is_bulk = remoting_has(cmd, FIELD_BULK_COUNT);
     request.from_first = remoting_i64_or(cmd, "initMode", POP_INIT_MIN) == POP_INIT_MIN;
     request.refuses_lite_group = remoting_bool_or(cmd, FIELD_GRPC, false);
@@ -240,6 +240,8 @@ void lite_handle_pop(struct request *req)
     struct pop_request request = read_pop(req->cmd);
     request.count_max = remoting_i64_or(req->cmd, "maxMsgNum", 0);
     request.invisible_ms = remoting_i64_or(req->cmd, "invisibleTime", 0);
+    /* Apache's proxy does not send the field, and its lite consumers are all push consumers. */
+    request.is_one_per_key = remoting_bool_or(req->cmd, FIELD_ONE_PER_KEY, true);
     request.done = answer_lite;
     if (read_names(req, &request))
         lite_pop_start(req->user, req, &request);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/protocol/grpc_fields.h"
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/pop_history.h"
 #include "tests/sim/clients/channel.h"
@@ -269,6 +270,7 @@ static void send_pop(void *arg, uint64_t consumer, uint64_t unused)
         remoting_put_str(&out, "clientId", str_of(digits[consumer]));
     remoting_put_i64(&out, "initMode", POP_INIT_MIN);
     remoting_put_bool(&out, "order", all->opts.fifo);
+    remoting_put_bool(&out, FIELD_ONE_PER_KEY, false);
     channel_send(c->channel, &out, STR(""), on_popped, consumer);
 }
 

@@ -2,6 +2,7 @@
 #ifndef TESTS_UNIT_BROKER_LITE_LITE_REQUESTS_H
 #define TESTS_UNIT_BROKER_LITE_LITE_REQUESTS_H
 
+#include "common/protocol/grpc_fields.h"
 #include "common/protocol/pop.h"
 #include "tests/unit/broker/messaging/lite/lite_rig.h"
 #include "tests/unit/broker/process/clocked_rig.h"
@@ -41,9 +42,10 @@ static inline void subscribe(const char *group, const char *client, const char *
 }
 
 /* Of two fields with one name the last counts, so the arguments override the defaults. */
-#define ask_pop(opaque, ...)                                                                              \
-    (rig_again(opaque), rig_ask(opaque, POP_LITE_MESSAGE, "consumerGroup", "g", "topic", "T", "clientId", \
-                                "c", "maxMsgNum", "32", "invisibleTime", "60000", __VA_ARGS__))
+#define ask_pop(opaque, ...)                                                                             \
+    (rig_again(opaque),                                                                                  \
+     rig_ask(opaque, POP_LITE_MESSAGE, "consumerGroup", "g", "topic", "T", "clientId", "c", "maxMsgNum", \
+             "32", "invisibleTime", "60000", FIELD_ONE_PER_KEY, "false", __VA_ARGS__))
 #define pop_with(...) (ask_pop(ASKED, __VA_ARGS__), await_answer())
 
 /* Pops, checks the bodies, and returns the pop time. */

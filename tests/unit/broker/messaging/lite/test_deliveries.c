@@ -43,6 +43,15 @@ START_TEST(a_push_consumer_gets_one_message_of_each_lite_topic_at_a_time)
 }
 END_TEST
 
+START_TEST(a_pop_of_apaches_proxy_is_that_of_a_push_consumer)
+{
+    fill("a", 3);
+    expect_popped(call(POP_LITE_MESSAGE, "consumerGroup", "g", "topic", "T", "clientId", "c", "maxMsgNum",
+                       "32", "invisibleTime", "60000"),
+                  "0");
+}
+END_TEST
+
 START_TEST(the_fields_of_a_pop_have_limits)
 {
     static const char *const rows[][3] = {
@@ -461,6 +470,7 @@ int main(void)
     TCase *tc = clocked_case(suite, begin);
     tcase_add_test(tc, a_response_has_the_fields_of_an_ordered_pop);
     tcase_add_test(tc, a_push_consumer_gets_one_message_of_each_lite_topic_at_a_time);
+    tcase_add_test(tc, a_pop_of_apaches_proxy_is_that_of_a_push_consumer);
     tcase_add_test(tc, the_fields_of_a_pop_have_limits);
     tcase_add_loop_test(tc, a_response_is_limited_by_bytes_but_never_empty, 0, 3);
     tcase_add_test(tc, a_lite_topic_that_does_not_fit_ends_the_response);

@@ -9,7 +9,7 @@
 #define LONG_MS "600000"
 #define POP_FIELDS(group, client, count, invisible_ms, poll_ms)                                    \
     "consumerGroup", group, "topic", "T", "clientId", client, "maxMsgNum", count, "invisibleTime", \
-        invisible_ms, "pollTime", poll_ms
+        invisible_ms, "pollTime", poll_ms, FIELD_ONE_PER_KEY, "false"
 #define pop(client, count) call(POP_LITE_MESSAGE, POP_FIELDS("g", client, count, LONG_MS, "0"))
 #define nothing(code)      ck_assert_int_eq(code, RC_POLLING_TIMEOUT)
 #define pop_time()         ((uint64_t)rig_number(ASKED, "popTime"))

@@ -149,7 +149,7 @@ START_TEST(test_a_lite_consumer_is_known_by_its_type_or_its_group)
                                                  : MQ__CLIENT_TYPE__LITE_SIMPLE_CONSUMER));
     struct grpc_call *call = receive(NULL);
     struct sent *pop = take(&to_pipeline, POP_LITE_MESSAGE);
-    expect_fields(pop, "maxMsgNum", "32", "queueId", NULL, "exp", NULL, FIELD_ONE_PER_KEY, NULL);
+    expect_fields(pop, "maxMsgNum", "32", "queueId", NULL, "exp", NULL, FIELD_ONE_PER_KEY, "false");
     cancel(call);
     answer_pop(pop, &(struct message){.body = STR("hi"), .properties = STR("__LITE_TOPIC\1chat\2")}, 1);
     expect_fields(take(&to_pipeline, CHANGE_MESSAGE_INVISIBLETIME), "queueId", "0", "offset", "5",
