@@ -336,7 +336,10 @@ static int fail_at(const struct produce *p, int64_t line, const char *why, struc
 {
     if (p->whole)
         return err_set(err, ERR_IO, "%s: %s", stream_input_name(p->path), why);
-    return err_set(err, ERR_IO, "%s, line %" PRId64 ": %s", stream_input_name(p->path), line, why);
+    const char *rest = str_starts(str_of(why), "line ") ? strchr(why + strlen("line "), ' ') : NULL;
+    /* The errors of user_lines_next begin with the line's number, which is not said twice. */
+    return err_set(err, ERR_IO, "%s, line %" PRId64 ": %s%s", stream_input_name(p->path), line,
+                   rest ? "it" : "", rest ? rest : why);
 }
 
 static void report_total(struct admin *a, int64_t count, const char *outcome)
