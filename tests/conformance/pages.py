@@ -10,11 +10,7 @@ import catalog
 HERE = Path(__file__).resolve().parent
 REFERENCE = HERE.parent.parent / "docs/reference/compatibility.md"
 TITLES = {
-    "request": "Requests",
     "property": "System properties of messages",
-    "topic-attribute": "Attributes of topics",
-    "group-attribute": "Attributes of consumer groups",
-    "setting": "Configuration of topics and groups",
     "field": "Header fields",
 }
 MAIN_SECTIONS = "Sending", "Consuming", "Delayed messages", "Transactions"  # what applications notice
@@ -33,21 +29,17 @@ FURTHER_HEAD = """
 ## Further differences
 
 [`differences.toml`](../../tests/conformance/differences.toml) also has minor ones
-in the fields of responses and the properties of messages.
+in the codes and fields of responses, and in the properties of messages.
 """
 CATALOG_HEAD = """
 ## Requests, fields, properties and attributes
 
-These tables say what LedgerMQ does with each request, header field, system property and attribute of RocketMQ 4.9 and 5.x.
+[The catalog](../../tests/conformance/catalog.txt) says of each request, header field, system property and attribute of RocketMQ 4.9 and 5.x
+whether it is honoured, has no effect, or is refused. A refusal names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
 
-- **honoured**: it works as in RocketMQ, apart from the listed differences.
-- **refused**: the error names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
-- **no effect**: it is accepted.
-
-Unlisted names are honoured, except for header fields and system properties that have no effect.
-[The catalog](../../tests/conformance/catalog.txt) names each, with the reason.
+Most refused requests serve RocketMQ's controllers, slaves, filter servers or an [unsupported subcommand](mqadmin.md#unsupported-rocketmq-subcommands).
+Attributes have [their own page](objects.md). These properties and fields are refused, wholly or in part:
 """
-
 
 def read_differences():
     """The rows, each with the name of its section."""
@@ -61,10 +53,8 @@ def read_differences():
             raise ValueError(f"differences.toml: histories, or one of seen and not_compared is wanted: {row}")
     return rows
 
-
 def table(heads, lines):
     return "".join(f"| {' | '.join(cells)} |\n" for cells in [heads, ["---"] * len(heads), *lines])
-
 
 def difference_tables(rows):
     def cells(row):
@@ -72,7 +62,6 @@ def difference_tables(rows):
 
     sections = groupby(rows, lambda row: row["section"])
     return "".join(f"\n### {name}\n\n" + table(["Case", "RocketMQ", "LedgerMQ"], map(cells, part)) for name, part in sections)
-
 
 def names_cell(entries):
     """Lists the names, each class's behind that class and its request codes."""
@@ -82,7 +71,6 @@ def names_cell(entries):
         parts.append(" ".join([f"`{owner}`", *codes]) + f": {names}" if owner else names)
     return "; ".join(parts)
 
-
 def catalog_table(entries):
     """Entries with the same status and note share a row."""
     rows = {}
@@ -91,28 +79,22 @@ def catalog_table(entries):
     heads = ["Class, request codes: names" if entries[0].owner else "Names", "Status", "Note"]
     return table(heads, [[names_cell(same), status, note] for (status, note), same in rows.items()])
 
-
 def is_listed(entry):
     """CATALOG_HEAD speaks for the others."""
-    if entry.status == "no effect":
-        return entry.kind not in ("field", "property")
     return entry.status == "refused" or (entry.status == "honoured" and bool(entry.note))
-
 
 def wanted(entries, rows):
     """{path: text}"""
-    main = [r for r in rows if r["section"] in MAIN_SECTIONS and not r.get("minor")]
-    reference = REFERENCE_HEAD + difference_tables(main)
-    reference += FURTHER_HEAD + difference_tables(r for r in rows if r["section"] not in MAIN_SECTIONS) + CATALOG_HEAD
+    major = [r for r in rows if not r.get("minor")]
+    reference = REFERENCE_HEAD + difference_tables(r for r in major if r["section"] in MAIN_SECTIONS)
+    reference += FURTHER_HEAD + difference_tables(r for r in major if r["section"] not in MAIN_SECTIONS) + CATALOG_HEAD
     for kind, title in TITLES.items():
         shown = [e for e in entries if e.kind == kind and is_listed(e)]
         reference += f"\n### {title}\n\n{catalog_table(shown)}"
     return {REFERENCE: reference}
 
-
 def outdated(entries, rows):
     return [path for path, text in wanted(entries, rows).items() if not path.exists() or path.read_text() != text]
-
 
 if __name__ == "__main__":
     for page, content in wanted(catalog.read(), read_differences()).items():

@@ -19,7 +19,7 @@ SETTING = re.compile(
     r"^# default (?P<default>[^,]*), "
     r"(?P<allowed>(?:secret )?text up to \d+ bytes(?:: \w+)?|-?\d+\.\.-?\d+(?: bytes, k m g allowed| \w+)?|[\w|-]+), (?P<meaning>.*)\n#?(?P<key>[\w.]+)=.*$"
 )
-IGNORED = re.compile(r"^# (?P<key>[\w.]+) is accepted without effect: (?P<meaning>.*)$")
+IGNORED = re.compile(r"^# (?P<key>[\w.]+) is accepted without effect: .+$")
 HEAD = """# Configuration
 
 Settings have RocketMQ's names, and its `broker.conf` and `namesrv.conf` are accepted as they are: `mqbroker -c broker.conf`.
@@ -88,10 +88,10 @@ def check_options(program):
 
 
 def describe(program):
-    """Its settings as (key, default, allowed, meaning), and {reason: keys} of those that have no effect."""
+    """Its settings as (key, default, allowed, meaning), and the keys of those that have no effect."""
     done = call(program, "-p")
     assert done.returncode == 0, done.stderr
-    settings, ignored = [], {}
+    settings, ignored = [], []
     for line in re.findall(r"(?:# default .*\n)?.+", done.stdout):
         setting, without = SETTING.match(line), IGNORED.match(line)
         assert setting or without, f"{program} -p: {line}"
@@ -99,7 +99,7 @@ def describe(program):
             allowed = setting["allowed"].partition(" up to ")[0].removesuffix(", k m g allowed")
             settings.append((setting["key"], setting["default"], "" if allowed in ("text", "true|false") else allowed, setting["meaning"]))
         else:
-            ignored.setdefault(without["meaning"], []).append(f"`{without['key']}`")
+            ignored.append(f"`{without['key']}`")
     return settings, ignored
 
 
@@ -134,8 +134,7 @@ def make_page():
         if has_tls:
             page += "\nIt also takes the [TLS settings](#tls).\n"
         if ignored:
-            page += "\nThese RocketMQ settings are accepted without effect:\n\n| Settings | Reason |\n|---|---|\n"
-            page += "".join(f"| {', '.join(keys)} | {cell(reason)} |\n" for reason, keys in ignored.items())
+            page += f"\nThese RocketMQ settings have no effect, and `{program} -p` says why: {', '.join(ignored)}.\n"
     return page + "\n## TLS\n\nSee [TLS](../security/tls.md) for the setup.\n" + table(tls)
 
 

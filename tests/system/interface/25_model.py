@@ -23,11 +23,15 @@ topics:
   - {name: refunds, readQueueNums: 4, writeQueueNums: 4, attributes: {message.type: FIFO, reserve.time: 90d}}
 ```
 
-On a command line, `--attributes key=value` sets any attribute. `updateBrokerConfig` changes the retention settings.
+On a command line, `--attributes key=value` sets any attribute. All numbers are whole.
 `25_model.py --write` generates this page from the programs.
 """
-TITLES = {"topic": "Topics", "group": "Consumer groups", "quota": "Quotas", "user": "Users",
-          "retention": "Retention settings of a broker"}
+RETENTION = """
+## Retention settings of a broker
+
+These [settings](configuration.md#mqbroker) decide how long messages are kept, so a change can lose some: {}.
+"""
+TITLES = {"topic": "Topics", "group": "Consumer groups", "quota": "Quotas", "user": "Users"}
 EFFECTS = {"losesMessages": "lose messages", "movesKeys": "move keys", "widensAccess": "widen access"}
 TRIGGERS = {"changed": "A change", "lower": "A lower value", "higher": "A higher value", "bitsAdded": "A further permission",
             "writeBitChanges": "Allowing or forbidding writes"}
@@ -46,7 +50,7 @@ def line_of(row):
     plain = f"`{row['plain']}`" if "plain" in row else ""
     if "plainWords" in row:
         plain += ": " + row["plainWords"].replace("=", " is ")
-    values = row["form"].replace(f" to {2**63 - 1}", "")
+    values = row["form"].replace(f" to {2**63 - 1}", "").removeprefix("a whole number ")
     meaning = ["No effect: " * ("noEffect" in row["flags"]) + row["help"] + "."]
     meaning += [text for flag, text in FLAGS.items() if flag in row["flags"]]
     meaning += [f"{cause(row, row[key])} can {text}." for key, text in EFFECTS.items() if key in row]
@@ -56,13 +60,14 @@ def line_of(row):
 
 
 def page_of(rows):
-    assert {row["kind"] for row in rows} == set(TITLES)
+    assert {row["kind"] for row in rows} == {*TITLES, "retention"}
     page = HEAD
     for kind, title in TITLES.items():
         page += f"\n## {title}\n\n| Name | Plain name | Values | Default | Meaning |\n|---|---|---|---|---|\n"
         page += "".join(line_of(row) for row in rows
                         if row["kind"] == kind and "internal" not in row["flags"] and row["type"] != "attributes")
-    return page
+    retention = ", ".join(f"`{row['name']}`" for row in rows if row["kind"] == "retention")
+    return page + RETENTION.format(retention)
 
 
 def the_page_is_current(root):

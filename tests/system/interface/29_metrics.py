@@ -15,7 +15,9 @@ HEAD = """# Metrics
 
 Brokers serve these Prometheus metrics on `httpPort`; [monitoring](../operate/monitoring.md) has the dashboards and alerts. Every series has the labels
 `cluster` and `broker`. RocketMQ's metrics, and all about topics and groups, also have `node_type` and `node_id` (the `brokerName`); the others have
-`replica`. Further labels are shown in braces. `29_metrics.py --write` generates this page from a running broker.
+`replica`. Further labels are shown in braces.
+
+A name that ends in `_total` is a counter. Histograms are marked, and all others are gauges. `29_metrics.py --write` generates this page from a running broker.
 """
 EACH = """
 ## `/metrics` of each replica
@@ -61,8 +63,11 @@ def families(text):
 
 def table(found):
     labels = {name: "{" + ",".join(sorted(own)) + "}" if own else "" for name, (_, _, own) in found.items()}
-    rows = (f"| `{name}{labels[name]}` | {kind} | {words} |" for name, (kind, words, _) in found.items())
-    return "\n| Name | Type | Meaning |\n|---|---|---|\n" + "\n".join(rows) + "\n"
+    misnamed = [name for name, (kind, _, _) in found.items() if (kind == "counter") != name.endswith("_total")]
+    assert not misnamed, f"the names of counters, and no others, end in _total: {misnamed}"
+    rows = (f"| `{name}{labels[name]}`{' (histogram)' * (kind == 'histogram')} | {words} |"
+            for name, (kind, words, _) in found.items())
+    return "\n| Name | Meaning |\n|---|---|\n" + "\n".join(rows) + "\n"
 
 
 def group_rows(replica):

@@ -47,8 +47,12 @@ def with_placeholders(template: str) -> str:
     return re.sub(r"\{\{[^$]*\$(?:labels\.)?(\w+).*?}}", r"`<\1>`", template)
 
 
-def section(alert: make_rules.Alert) -> str:
+def section(alert: make_rules.Alert, alerts: list[make_rules.Alert]) -> str:
+    """A remedy that several of `alerts` share stands only under the first of them."""
     summary, remedy = map(with_placeholders, alert.en)
+    first = next(other.name for other in alerts if other.en[1] == alert.en[1])
+    if first != alert.name:
+        remedy = f"See [{first}](#{first.lower()})."
     problems = " or ".join(f"`{name}`" for name in CONSOLE_PROBLEMS.get(alert.name, ()))
     in_console = f" The console reports {problems}." if problems else ""
     when = "" if alert.wait == "0s" else f" after {alert.wait}"
@@ -63,8 +67,9 @@ def section(alert: make_rules.Alert) -> str:
 
 def text() -> str:
     alerts = sorted(make_rules.alerts(), key=lambda alert: alert.name)
+    sections = "".join(section(alert, alerts) for alert in alerts)
     recorded = "".join(f"- `{name}`\n" for name in make_rules.exporter_names())
-    return HEAD + "".join(map(section, alerts)) + f"\n## Names recorded for rocketmq-exporter's dashboards\n\n{recorded}"
+    return HEAD + sections + f"\n## Names recorded for rocketmq-exporter's dashboards\n\n{recorded}"
 
 
 if __name__ == "__main__":
