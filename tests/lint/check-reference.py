@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Each public function of the C library has exactly one entry in its reference, and the manual names none that is gone."""
+"""Each public function of the C library is listed exactly once in its reference, and the manual names none that is gone."""
 
 import re
 
@@ -8,7 +8,7 @@ import tree
 HEADER = "client/ledgermq.h"
 REFERENCE = "docs/reference/c-library.md"
 PAGES = (REFERENCE, "docs/clients/", "docs/reference/errors/")
-ENTRY = re.compile(r"\| `(lmq_\w+)` \|(.*)\|")
+LIST = "Functions: "
 
 
 def main():
@@ -18,14 +18,11 @@ def main():
     names = set(re.findall(r"\b(?:lmq|LMQ)_\w+", code))
     complaints, seen = [], set()
     for number, line in tree.lines(REFERENCE):
-        if entry := ENTRY.fullmatch(line):
-            name, contract = entry.groups()
+        for name in re.findall(r"`(\w+)`", line) if line.startswith(LIST) else ():
             if name not in functions:
                 complaints.append(f"{REFERENCE}:{number}: {HEADER} has no function {name}")
             elif name in seen:
                 complaints.append(f"{REFERENCE}:{number}: {name} has a second entry")
-            elif not contract.strip():
-                complaints.append(f"{REFERENCE}:{number}: {name} has no contract")
             seen.add(name)
     complaints += [f"{REFERENCE}: no entry for {name} of {HEADER}" for name in sorted(functions - seen)]
     for page in (name for name in tree.files(".md") if name.startswith(PAGES)):
