@@ -114,7 +114,7 @@ struct change {
         struct {
             uint64_t queues, rate, in_a_day;
             uint64_t type;         /* enum topic_type */
-            uint64_t mean_bytes;   /* of its messages of the last day, or its newest; 0: unknown */
+            uint64_t mean_bytes;   /* of its newest messages, as they are stored; 0: unknown */
             uint64_t name_only;    /* 1, row by row: it exists, and nothing more was asked */
             uint64_t traits;       /* enum topic_trait. Row by row, only a record with name_only has them. */
             uint64_t kept_minutes; /* reserve_kept_minutes of reserve_time.h */

@@ -165,15 +165,17 @@ static struct replica raft_replica(const struct node *n, const struct status_mem
         r.behind = 0;
     } else if (leader) {
         bool was_heard = m->match != 0 || m->silent_ms != 0;
-        double match = was_heard ? figure_count(m->match) : UNKNOWN;
+        /* A new leader has the match 0 for a replica until that answers it, which a killed one never does. */
+        double match = m->match > 0 ? figure_count(m->match) : UNKNOWN;
+        bool has_lag = is_known(match) || !r.why;
         r.persisted = r.why ? match : r.persisted;
         r.behind =
             figure_count(leader->log.end) - (is_known(match) || !n ? match : figure_count(n->log.persisted));
         r.behind = r.behind < 0 ? 0 : r.behind;
         r.silent_ms = was_heard ? figure_count(m->silent_ms) : UNKNOWN;
         r.in_flight = figure_count(m->in_flight);
-        r.lag_ms = figure_count(m->lag_ms);
-        r.lag_bytes = figure_count(m->lag_bytes);
+        r.lag_ms = has_lag ? figure_count(m->lag_ms) : UNKNOWN;
+        r.lag_bytes = has_lag ? figure_count(m->lag_bytes) : UNKNOWN;
         bool is_near = r.standby ? r.lag_ms <= QUORUM_STANDBY_LAG_MS : r.behind < IN_STEP_ENTRIES;
         r.in_step = m->connected && m->joined && !m->foreign && r.silent_ms < IN_STEP_SILENT_MS && is_near;
         double gain = r.says->entries_rate - leader->entries_rate;

@@ -50,7 +50,7 @@ function log(known, group, scale) {
     const said = stage => `${t(`raft.${stage}`)}: ${count(replica[stage])}`;
     return svg('svg.lane-drawing', {height: LANE_PX, role: 'img', 'aria-label': stages.map(said).join(', ')},
         scale.lines.map(distance => gridLine(scale.place(distance), 0, LANE_PX)),
-        bar('lacking', 1, t('raft.lacking')),
+        stages.length > 0 && bar('lacking', 1, t('raft.lacking')),
         stages.map(stage => bar(stage, place(replica[stage]), said(stage))),
         replica.up && replica.checkpointedIndex > 0
             && svg('circle.checkpointedIndex',

@@ -169,11 +169,14 @@ def failures(root, api, group):
 
     until(lambda: api.get("/cluster")["brokers"][0]["spare"] == 1, "all replicas in step")
     old = group.wait()
+    held = api.get("/cluster/broker-s/replicas")["replicas"][old.number]["persistedIndex"]
     old.kill()
     new = group.wait()
     new.client().put("T", b"x")
     until(lambda: api.get("/groups/done")["lag"] == 1, "numbers of the new leader")
     until(lambda: api.get("/cluster/broker-s/replicas")["state"] == "noSpare" and whys()[old.number] == "unreachable", "two left")
+    replicas = api.get("/cluster/broker-s/replicas")["replicas"]
+    assert 0 < replicas[old.number]["behind"] <= replicas[new.number]["ledgerEndIndex"] - held, (held, replicas)
     term = next(t for t in api.get("/cluster/failovers")["rows"] if t["previous"] == f"n{old.number}")
     assert term["cause"] and term["gapMillis"] >= 0 and term["refused"] == 0, term
     assert api.get("/history", series="lag")["marks"]
@@ -307,21 +310,28 @@ def two_groups(root):
 
 
 def size_of_a_quiet_topic(root):
-    """A new process has seen no traffic, as for a topic that has been quiet for a day."""
+    """A new process has seen no traffic, and gives the same sizes. Small messages are stored much shorter than they are sent."""
     mqadmin.new_group(root)
     replica = brokers.Replica(root, 0, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV, brokerName="broker-s", dLegerSelfId="n0").start()
     mqadmin.await_registered(1, leaders=1)
     client = replica.client()
-    for topic, count, size in ("Few", 3, 100000), ("Many", 200, 5000):
-        for _ in range(count):
-            client.put(topic, bytes(size), 1)
+    for topic, count, size in ("Few", 3, 100000), ("Many", 200, 5000), ("Small", 100, 20):
+        for number in range(count):
+            client.put(topic, bytes(size), 1, f"UNIQ_KEY\x01{number:032X}\x02")
     admin("updateTopic", "-c", "DefaultCluster", "-t", "Empty")
+
+    def sizes(port):
+        api = Console(root, port).start().login()
+        counts = [("Empty", 0), ("Few", 3), ("Many", 200), ("Small", 100)]
+        until(lambda: column(api, "/topics", "name", "messages", sort="name") == counts, "all topics")
+        return column(api, "/topics", "bytes", sort="name")
+
+    before = sizes(PORT)
     replica.stop()
     replica.start()
-    api = Console(root).start().login()
-    until(lambda: column(api, "/topics", "name", "messages", sort="name") == [("Empty", 0), ("Few", 3), ("Many", 200)], "all topics")
-    many, few, empty = column(api, "/topics", "bytes", sort="-bytes")
+    empty, few, many, small = sizes(PORT + 1)
     assert 1000000 < many < 1100000 and 300000 < few < 303000 and empty == 0, (many, few, empty)
+    assert 0.95 < small / before[-1] < 1.05, (before, small)
 
 
 def expired(root):

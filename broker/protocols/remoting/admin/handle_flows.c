@@ -24,7 +24,8 @@
 #define PAGE_BYTES     (1 << 20) /* unless the request wants fewer */
 #define TOPICS_AT_ONCE 128u      /* unchanged ones are passed over in one piece */
 #define WISHES_MAX     1024u     /* subscriptions of one group that are looked at */
-#define SIZE_SAMPLE    64u       /* messages that are enough for a topic's mean size */
+#define SIZE_SAMPLE    64u       /* messages of one queue that count for a topic's mean size */
+#define SIZE_ENOUGH    512u      /* messages of all its queues, after which no further queue is looked at */
 
 /* ---- 315 ---- */
 
@@ -332,14 +333,15 @@ static bool sample_rows(struct state *s, struct str topic, uint32_t queue_id, ui
     return true;
 }
 
-/* The last day's traffic says too little of a quiet topic, or after a start. Then its newest messages count too, or
- * else what the archive has of it. Returns 0 if nothing is known. */
-static uint64_t mean_message_bytes(const struct front *f, const struct topic *t, struct amount sample)
+/* The mean stored size of the topic's newest messages, or else of what the archive has of it. Returns 0 if nothing is
+ * known. The topic's traffic is no guide: it counts messages as consumers get them, and the log stores them shorter. */
+static uint64_t mean_message_bytes(const struct front *f, const struct topic *t)
 {
+    struct amount sample = {0};
     struct str topic = str_of(t->name);
     uint64_t kept = 0, min, max;
     uint32_t id = 0;
-    for (; id < LAG_QUEUES_AT_ONCE && sample.messages < SIZE_SAMPLE &&
+    for (; id < LAG_QUEUES_AT_ONCE && sample.messages < SIZE_ENOUGH &&
            state_queue_bounds(f->state, topic, id, &min, &max) == 0;
          id++) {
         kept += max - min;
@@ -365,7 +367,7 @@ static void write_topic(struct page *p, const struct topic *t)
     c.topic.type = topic_type_of(c.name, front_is_system_topic(f, c.name), t->order, str_of(t->attributes));
     c.topic.traits = traits_of(t);
     c.topic.kept_minutes = (uint64_t)reserve_kept_minutes(t->reserve_minutes, t->is_compacted);
-    c.topic.mean_bytes = mean_message_bytes(f, t, day);
+    c.topic.mean_bytes = mean_message_bytes(f, t);
     change_write(p->answer.w.out, &c);
     p->queue_id = 0;
     p->answer.next = write_queues;
