@@ -176,10 +176,14 @@ static bool read_query(struct api_request *rq, struct browse *b)
         !request_number(rq, "minOffset", 0, INT64_MAX, &f->min_offset) ||
         !request_number(rq, "maxOffset", f->min_offset, INT64_MAX, &f->max_offset) ||
         !request_number(rq, "from", 0, INT64_MAX, &f->begin_ms) ||
-        !request_number(rq, "to", f->begin_ms, INT64_MAX, &f->end_ms) ||
+        !request_number(rq, "to", 0, INT64_MAX, &f->end_ms) ||
         !request_number(rq, "budget", 1, BUDGET_MAX, &b->budget) ||
         !request_number(rq, "limit", 1, BROWSE_ROWS_MAX, &limit))
         return false;
+    if (f->end_ms < f->begin_ms) {
+        reply_problem(rq, 400, "invalid", "the time range ends before it begins: swap from and to");
+        return false;
+    }
     b->limit = (uint32_t)limit;
     return true;
 }

@@ -56,13 +56,21 @@ static void warn_of_widening(struct plan *plan)
             plan_warn(plan, "accessWidens");
 }
 
+/* An operator may repeat any number of messages, so the undo of that operator's change may skip as many again. */
+static int64_t skips_at_ease(const struct proposal *p)
+{
+    const struct json *change = p->plan->args;
+    bool is_own = p->wish.undoes[0] && str_is(json_get_str(change, "user"), p->wish.user);
+    return PROPOSAL_SKIPS_AT_EASE + (is_own ? json_get_i64(change, "repeated", 0) : 0);
+}
+
 /* By what the plan does, not by its name: an undo can delete a topic, and a reset can skip a million messages. */
 static void assess(struct proposal *p)
 {
     count_objects(p);
     warn_of_widening(p->plan);
     bool is_grave = p->objects > 1 || deletes(p->plan) || plan_warns(p->plan, "becomesSuper") ||
-                    plan_sums(p->plan).skipped > PROPOSAL_SKIPS_AT_EASE;
+                    plan_sums(p->plan).skipped > skips_at_ease(p);
     p->risk = is_grave ? RISK_HIGH : p->wish.action->risk;
     if (p->objects > 1)
         snprintf(p->confirm, sizeof p->confirm, "%u", p->objects);

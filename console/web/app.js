@@ -4,6 +4,7 @@ import loginPage from './pages/login.js';
 import {match} from './parts/address.js';
 import {connection, get} from './parts/api.js';
 import {empty, failure, link, ready} from './parts/kit.js';
+import {explainInvalidFields} from './parts/refusals.js';
 import {mount, redraw, remember} from './parts/screen.js';
 import {session, setSession} from './parts/session.js';
 import {escapeMarks, h} from './parts/view.js';
@@ -66,3 +67,4 @@ connection.addEventListener('loggedOut', () => {
 setSession(await get('/session').catch(() => ({})));
 mount(document.getElementById('app'), draw);
 listenToKeys(PLACES);
+explainInvalidFields();

@@ -40,14 +40,18 @@ def open_menu(page, table, text):
 def create_user(page, root):
     page.driver.execute_cdp_cmd("Browser.setDownloadBehavior", {"behavior": "allow", "downloadPath": root})
     page.click("Create user")
-    page.type("[name=user]", NAME)
+    page.type("[name=user]", "misspelt")
     page.click("Generate and save a key file")
-    saved = brokers.until(lambda: "".join(path.read_text() for path in Path(root).glob("ann*.key")), "the key file is saved")
+    brokers.until(Path(root, "misspelt.key").exists, "the first key file is saved")
+    page.type("[name=user]", NAME)
     examine(page, "user-form")
     page.click("Preview")
+    page.sees("Delete misspelt.key")
+    saved = brokers.until(lambda: "".join(path.read_text() for path in Path(root).glob("ann*.key")), "the key file is saved")
     page.click("Back")
     page.click("Preview")
     apply(page, "Create user")
+    assert len(list(Path(root).glob("ann*.key"))) == 1
     return tuple(line.partition("=")[2] for line in saved.splitlines())
 
 

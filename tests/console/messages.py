@@ -137,6 +137,8 @@ def check_search(page, root):
     shows(page, hits)
     search(page, "after:soon")
     page.sees("“after:soon” cannot be read")
+    search(page, "topic:Orders after:03:00 before:02:00")
+    page.sees("No time is both after")
     search(page, "order-999 after:1h")
     page.sees("order-999", ".nothing")
     picture(page, "messages-empty")
@@ -355,6 +357,16 @@ def check_gbk(page, shop, root):
     page.sees("Müller", ".body")
 
 
+def check_export_of_a_tail(page, shop, root):
+    shop.make("Ticks")
+    for number in range(120):
+        shop.mail("Ticks", b"%d" % number)
+    routed("Ticks")
+    page.go("/topics/Ticks?tab=messages&tail=1")
+    shows(page, 100)
+    assert [m["body"] for m in exported(page, root, "Export those shown")] == [str(number) for number in range(20, 120)]
+
+
 def check_sending(page):
     page.go("/topics/Texts?tab=messages&tail=1")
     page.click("Send a message")
@@ -404,6 +416,7 @@ def pages_of_messages(root):
         check_tail_and_odd_bytes(page, shop)
         check_direction_marks(page, shop)
         check_gbk(page, shop, root)
+        check_export_of_a_tail(page, shop, root)
         check_sending(page)
         check_viewer_with_dead_broker(page, second)
 

@@ -58,10 +58,20 @@ def the_manual_lists_the_checks_of_the_doctor(_):
     assert checks and sorted(check for check, _, _ in checks) == sorted(listed)
 
 
+def translated_refusals_are_the_servers(_):
+    sources = "".join(path.read_text() for room in ("console", "admin", "broker", "common") for path in (web / "../.." / room).rglob("*.c"))
+    said = re.sub(r'"\s+"', "", sources).replace('\\"', '"').replace("%%", "%")
+    refusals = re.findall(r"^    '(.*?)':\s+'(.*)',$", (web / "words/refusals.js").read_text(), re.M)
+    assert refusals
+    for english, chinese in refusals:
+        assert all(piece in said for piece in re.split(r"\{\w+\}|: ", english.replace("\\'", "'"))), english
+        assert set(re.findall(r"\{\w+\}", chinese)) <= set(re.findall(r"\{\w+\}", english)), english
+
+
 def text_never_becomes_markup(_):
     assert not re.findall(r"innerHTML|outerHTML|insertAdjacentHTML|document\.write|DOMParser", scripts)
 
 
 TESTS = same_keys, same_values_are_filled_in, all_are_used, none_is_missing, text_never_becomes_markup
-TESTS += (the_manual_lists_the_checks_of_the_doctor,)
+TESTS += the_manual_lists_the_checks_of_the_doctor, translated_refusals_are_the_servers
 sys.exit(brokers.run([(test.__name__, test) for test in TESTS]))

@@ -53,6 +53,8 @@ export function searching({source = '/messages', fixed, tails}, draw) {
     const {parameters, phrase, wrong} = readTerms(query('q'));
     if (wrong)
         return notice('warn', t('find.wrongTerm', {word: wrong}));
+    if (parameters.from > parameters.to)
+        return notice('warn', t('find.reversed', {from: time(parameters.from), to: time(parameters.to)}));
     const all = {...parameters, ...fixed};
     // The brokers' index has the sender's bytes, so a key in another charset is found only by reading a topic.
     if (!all.topic && (!all.key || (all.charset && /\P{ASCII}/u.test(all.key))))
@@ -267,14 +269,15 @@ export function resendButton(rows) {
 
 // The progress stands above the rows, so that new hits do not push Stop out of sight.
 export function messageTable(search, {columns, actions} = {}) {
-    const {rows, parameters, page} = search;
+    const {rows, parameters, page, tails} = search;
+    const exportAll = exportButton(search, t(tails ? 'find.exportShown' : 'find.exportAll'), tails ? rows : undefined);
     return table({
         id: 'messages', title: t('find.found', {n: rows.length}), rows, key: row => row.offsetMsgId,
         href: row => addressOf(row, parameters),
         sort: parameters.minOffset >= 0 && !page.next ? 'queueOffset' : '-storeTimestamp',
         columns: columnsOf(parameters, columns), command: commandOf(parameters),
         selection: ticked => [resendButton(ticked), exportButton(search, t('find.exportSelected'), ticked)],
-        actions: [offsetPager(parameters), rows.length > 0 && [actions, exportButton(search, t('find.exportAll'))]],
+        actions: [offsetPager(parameters), rows.length > 0 && [actions, exportAll]],
         above: () => page.why !== 'noSuchTopic' && h('.search-status', progress(search)), empty: nothingFound(search),
     });
 }

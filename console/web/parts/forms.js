@@ -6,7 +6,7 @@
 
 import {path} from './address.js';
 import {Problem, get} from './api.js';
-import {download} from './dialog.js';
+import {download, toast} from './dialog.js';
 import {HOUR, parseTime, time} from './format.js';
 import {button, facts, field, ready} from './kit.js';
 import {once} from './screen.js';
@@ -27,11 +27,15 @@ const defaultsOf = kind => Object.fromEntries(rowsOf(kind).filter(row => row.ini
     .map(row => [row.name, row.type === 'word' ? row.default : JSON.parse(row.initial ?? row.default)]));
 
 // Windows' shell writes UTF-16, in which each ASCII character has a zero byte.
-async function textOf(file) {
+async function jsonOf(file) {
     const text = new TextDecoder().decode(await file.arrayBuffer());
     if (text.includes('\0'))
         throw new Error(t('arg.fileNotUtf8'));
-    return text;
+    try {
+        return JSON.parse(text);
+    } catch (error) {
+        throw new Error(t('arg.fileNotJson', {detail: error.message}));
+    }
 }
 
 const hintOf = name => hasWord(`hint.${name}`) && t(`hint.${name}`);
@@ -95,14 +99,29 @@ const listOf = text => text.split(/[\s,，]+/).filter(Boolean);
 const accessChoice = (name, chosen, words) => select(name, chosen, words.map(word => [word, t(`access.${word}`)]));
 const userChoice = (name, chosen) => accessChoice(name, chosen, rowOf('user', name).words.split(', '));
 
+let saved = {};     // the user and the secret of the last key file
+
+function saveKey(user, secret) {
+    saved = {user, secret};
+    download(`${user}.key`, `accessKey=${user.replaceAll('\\', '\\\\')}\nsecretKey=${secret}\n`,
+        'application/octet-stream');
+}
+
+// A key file has its user's name in it, so it is of no use once that name has been corrected.
+function renewKey(user, password) {
+    if (password !== saved.secret || user === saved.user)
+        return;
+    toast(t('access.keyRenewed', {user, old: saved.user}), 'warn');
+    saveKey(user, password);
+}
+
 // The browser makes the password, so that no response of the console ever has one.
 function generateKey({elements}, passwordName, user = elements.user.reportValidity() && elements.user.value) {
     if (!user)
         return;
     const bytes = [...crypto.getRandomValues(new Uint8Array(16))];
-    const secret = elements[passwordName].value = bytes.map(byte => byte.toString(16).padStart(2, '0')).join('');
-    download(`${user}.key`, `accessKey=${user.replaceAll('\\', '\\\\')}\nsecretKey=${secret}\n`,
-        'application/octet-stream');
+    elements[passwordName].value = bytes.map(byte => byte.toString(16).padStart(2, '0')).join('');
+    saveKey(user, elements[passwordName].value);
 }
 
 function userFields(passwordName, {password, settings}, given) {
@@ -152,8 +171,10 @@ function propertiesOf(text) {
 export const FORMS = {
     createUser: {
         fields: (args, given) => [!given.user && input('user', args.user), userFields('password', args, given)],
-        read: ({user, password, userType, userStatus, roles}, args) =>
-            ({user: user ?? args.user, password, settings: {userType, userStatus, roles: listOf(roles)}}),
+        read: ({user, password, userType, userStatus, roles}, args) => {
+            renewKey(user ?? args.user, password);
+            return {user: user ?? args.user, password, settings: {userType, userStatus, roles: listOf(roles)}};
+        },
     },
     changeUser: {           // user settings
         fields: (args, given) => userFields('newPassword', args, given),
@@ -206,8 +227,7 @@ export const FORMS = {
             labelled('file', h('input', {type: 'file', name: 'file', accept: '.json', required: true})),
             check('discardKept', args.discard),
         ],
-        read: async ({file, discardKept}) =>
-            ({definitions: JSON.parse(await textOf(file)), discard: Boolean(discardKept)}),
+        read: async ({file, discardKept}) => ({definitions: await jsonOf(file), discard: Boolean(discardKept)}),
     },
     rebalance: {
         fields: args => pair(input('topic', args.topic, optional), input('cluster', args.cluster, optional)),

@@ -3,6 +3,7 @@
 import {query, setQuery, withQuery} from './address.js';
 import {DASH, SECOND, ago, time} from './format.js';
 import {icon} from './icons.js';
+import {explained} from './refusals.js';
 import {h, patch} from './view.js';
 import {hasWord, t} from './words.js';
 
@@ -142,11 +143,11 @@ export function empty(title, hint, {icon: shape = 'search', action} = {}) {
 
 export const loading = () => h('.loading', {role: 'status', 'aria-label': t('shell.loading')}, h('i'), h('i'), h('i'));
 
-/** An error of the API: what kind in the user's language, then the server's own words. */
+/** An error of the API: what kind, then what the server says. */
 export function failure(error) {
     const kind = hasWord(`error.${error.status}`) ? t(`error.${error.status}`) : t('error.other');
-    const tone = error.status === 501 ? 'plain' : 'bad';
-    return notice(tone, h('strong.failure', kind), h('p', error.detail ?? error.message));
+    const tone = error.status === 501 ? 'plain' : 'bad', detail = error.detail ?? error.message;
+    return notice(tone, h('strong.failure', kind), h('p', {title: detail}, explained(detail)));
 }
 
 /** Draws an answer of `live` or `once`: a placeholder while it is awaited, its error, or draw(data). */

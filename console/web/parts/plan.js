@@ -128,10 +128,21 @@ function confirmation(state) {
         h('input', {key: id, name: 'confirm', value: state.typed, autocomplete: 'off', spellcheck: 'false', oninput}));
 }
 
+// After a timeout the brokers may have been told, too.
+const isAnswerLost = error => ['unreachable', 'alreadyApplied', 'timeout'].includes(error?.type);
+
+function noteOn({plan, busy, error}) {
+    if (busy || isAnswerLost(error) || plan.warnings.some(code => ['messagesLost', 'offsetsLost'].includes(code)))
+        return null;
+    const mayDelete = plan.steps.some(({kind, before}) => kind === 'topic' || (kind === 'group' && before === null));
+    const key = !plan.undoable ? 'plan.final' : mayDelete && needs('admin') ? 'plan.undoByAdmin' : 'plan.undoable';
+    return h('small.plan-note', t(key));
+}
+
 function trouble(error) {
     if (error.plan)
         return notice('warn', t('plan.outdated'));
-    if (error.type === 'unreachable' || error.type === 'alreadyApplied')
+    if (isAnswerLost(error))
         return notice('warn', t('plan.answerLost'), ' ', link('/changes', t('nav.changes')));
     return failure(error);
 }
@@ -149,8 +160,7 @@ function previewStage(state, close) {
         body: [error ? trouble(error) : explanation(state), planBody(plan),
             obstacle ? notice('plain', obstacle) : plan.confirm && confirmation(state)],
         actions: [
-            !plan.warnings.some(code => ['messagesLost', 'offsetsLost'].includes(code))
-                && h('small.plan-note', t(plan.undoable ? 'plan.undoable' : 'plan.final')),
+            noteOn(state),
             h('.row', {key: plan.id}, form ? button(t('plan.back'), back) : button(t('plan.cancel'), close), next),
         ],
         onsubmit: plan.confirm && !refused ? () => apply(state) : null,

@@ -2,6 +2,7 @@
 
 import {count} from './format.js';
 import {badge, facts, figures, name, notice} from './kit.js';
+import {explained} from './refusals.js';
 import {table} from './table.js';
 import {h} from './view.js';
 import {hasWord, t} from './words.js';
@@ -107,7 +108,7 @@ function columnsOf({steps, result}, shared) {
 }
 
 function outcome({result, error}) {
-    return notice(TONES[result], h('strong', t(`outcome.${result}`)), error && h('p', error));
+    return notice(TONES[result], h('strong', t(`outcome.${result}`)), error && h('p', {title: error}, explained(error)));
 }
 
 /** What a retirement waits for, and what will vanish. */
@@ -125,6 +126,7 @@ function deletionNotes(steps) {
     return [
         rows.slice(0, DELETIONS_SHOWN).map(row => notice(row.unread === 0 ? 'plain' : 'warn',
             h('strong', t(row.messages === null ? 'deletion.unknown' : `deletion.${row.cause}`, row)),
+            row.waiting > 0 && h('p', t('deletion.waiting', row)),
             row.kept > 0 && row.cause !== 'retention' && h('p', t('deletion.kept', row)),
             row.readers.map(reader => h('p', t(reader.group ? 'deletion.unread' : 'deletion.nobody', reader))))),
         rows.length > DELETIONS_SHOWN && notice('plain', t('scaling.more', {count: rows.length - DELETIONS_SHOWN})),

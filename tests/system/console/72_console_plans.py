@@ -14,11 +14,12 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import console  # noqa: E402
 import mqadmin  # noqa: E402
 from brokers import OFFSET_GET, OFFSET_PUT, Client, Refused, frame, run, until  # noqa: E402
+from library_client import batch_body, send_fields  # noqa: E402
 from mqadmin import admin, value  # noqa: E402
 
 NOT_SUPPORTED, TOPIC_LIST, TOPIC_CONFIG, OUR_CODES, MOVE_OFFSETS = 3, 18, 351, 30000, 30015
 BROKER_CONFIG, CONSUMERS = 26, 203
-BROKER_CONFIG = 26
+BROKER_CONFIG, SEND_BATCH = 26, 320
 OF_NAMESERVERS = (105, 106, 216)
 G = {"group": "g", "topic": "T"}
 Q0 = G | {"broker": "broker-s", "queueId": 0}
@@ -303,6 +304,20 @@ def check_large_skips(api, middleman):
         assert (shown["skipped"], shown["role"], shown["confirm"]) == (skipped, role, confirm)
 
 
+def check_undo_of_a_large_reset(server, client):
+    place = Q0 | {"topic": "Large", "group": "large"}
+    for _ in range(101):
+        client.call(SEND_BATCH, send_fields("Large") | {"m": "true"}, batch_body(*[b"x"] * 1000))
+    admin("updateSubGroup", "-c", "DefaultCluster", "-g", "large")
+    client.call(OFFSET_PUT, {"consumerGroup": "large", "topic": "Large", "queueId": 0, "commitOffset": 101000})
+    operator = server.login("operator")
+    until(lambda: "id" in plan(operator, "setOffset", None, **place, offset=0), "the topic has a route")
+    done = do(operator, "setOffset", **place, offset=0)
+    assert (done["repeated"], done["undoable"]) == (101000, True), done
+    assert plan(server.login(), "undo", change=done["id"])["risk"] == "high"  # It is another user's.
+    assert undo(operator, done)["skipped"] == 101000
+
+
 def check_overtaking(api, middleman, reader):
     """The consumer wakes up between the console's last look and its write."""
     middleman.on_move(lambda pass_on: set_offsets(9) or pass_on())
@@ -464,6 +479,7 @@ def changes_are_plans(root):
     check_consumers_come_to_rocketmq_4(misled.login(), middleman)
     misled.stop()
     check_covering_tracks(api)
+    check_undo_of_a_large_reset(server, group.wait().client())
     check_limits(server, reader)
     server.stop()
 
