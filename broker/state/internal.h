@@ -133,6 +133,13 @@ struct dispositions {
     uint32_t count;                 /* of their ranges */
 };
 
+/* See filter_history.c. */
+struct filter_histories {
+    struct filter_history *rows; /* a hash table */
+    uint64_t bytes;
+    bool overflowed;
+};
+
 /* See readers.c. */
 struct known_readers {
     struct known_reader *rows;               /* a hash table */
@@ -156,6 +163,7 @@ struct topic_rec {
     struct lease_queue_rec *leases;       /* of all groups on this topic: a list */
     uint32_t fifo_lease_queues;           /* So many of them are consumed in order. */
     struct disposition_rec *dispositions; /* of all groups on this topic: a list */
+    uint32_t filter_history_count;        /* of all groups on this topic */
     struct archived_topic *archived;      /* It is NULL until the archive has some of it. */
     struct sorted bans, modes;            /* its rows in state.bans and state.request_modes */
     UT_hash_handle by_uid;
@@ -299,6 +307,7 @@ struct state {
     struct known_readers readers;
     struct claim_mark *claim_marks; /* a hash table */
     struct dispositions dispositions;
+    struct filter_histories filter_histories;
     struct peer_groups peer_groups;
     struct retention_state retention;
     struct receipt_row *receipts;                  /* a hash table */

@@ -100,16 +100,16 @@ struct table {
 };
 
 /* Loaded in this order, since later records name what earlier ones made; released in the opposite order. */
-#define TABLES(row)                                                                                          \
-    row(meta) row(migration) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal)       \
-        row(tombstones) row(offsets) row(dispositions) row(locks) row(agenda) row(recalls) row(halves)       \
-            row(needed) row(outcomes) row(repeats) row(age) row(range) row(totals) row(overrides) row(bans)  \
-                row(drains) row(resizes) row(accounts) row(request_modes) row(lease_queues) row(lease_pages) \
-                    row(light) row(lite_subscriptions) row(quotas) row(readers) row(history_change)          \
-                        row(pop_filters) row(peer_groups) row(archive) row(archive_objects)                  \
-                            row(archived_topics) row(static_topics) row(deleted_static_topics)               \
-                                row(retention) row(catalogue) row(receipts) row(identity) row(claim_marks)   \
-                                    row(carried) row(last_due)
+#define TABLES(row)                                                                                         \
+    row(meta) row(migration) row(remains) row(topics) row(groups) row(blocks) row(queues) row(journal)      \
+        row(tombstones) row(offsets) row(dispositions) row(filter_history) row(locks) row(agenda)           \
+            row(recalls) row(halves) row(needed) row(outcomes) row(repeats) row(age) row(range) row(totals) \
+                row(overrides) row(bans) row(drains) row(resizes) row(accounts) row(request_modes)          \
+                    row(lease_queues) row(lease_pages) row(light) row(lite_subscriptions) row(quotas)       \
+                        row(readers) row(history_change) row(pop_filters) row(peer_groups) row(archive)     \
+                            row(archive_objects) row(archived_topics) row(static_topics)                    \
+                                row(deleted_static_topics) row(retention) row(catalogue) row(receipts)      \
+                                    row(identity) row(claim_marks) row(carried) row(last_due)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)

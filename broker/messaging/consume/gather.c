@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "broker/messaging/stats/pulls.h"
+#include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/request/standby.h"
@@ -37,6 +38,7 @@ STAILQ_HEAD(waiter_list, waiter);
 
 struct row {
     uint64_t offset;
+    uint64_t start;   /* as in OffsetCommit */
     dl_index_t reset; /* last_reset when the offset was given */
     struct waiter_list waiters;
     TAILQ_ENTRY(row) link; /* in gather.next */
@@ -190,6 +192,7 @@ static struct batch *take_rows(struct gather *g, Ledgermq__Command__OffsetCommit
         c->queue_id = row->queue_id;
         c->offset = row->offset;
         c->reset = row->reset;
+        c->start = row->start;
     }
     return batch;
 }
@@ -219,6 +222,14 @@ static void on_timer(void *arg)
         timer_start(&g->timer, RETRY_MS);
 }
 
+/* A consumer that shares its group's offsets gets no message before the group has one. Others may have read the queue. */
+static bool begins_with_commit(const struct gather *g, struct str group)
+{
+    const struct client_group *members = clients_group(g->f->clients, CLIENT_CONSUMER, group);
+    return state_level(g->f->state) >= LEVEL_OWED && members && !members->model.broadcasting &&
+           strcmp(members->model.consume_type, "CONSUME_ACTIVELY") != 0;
+}
+
 /* ---- doors ---- */
 
 int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t queue_id, uint64_t offset,
@@ -234,10 +245,13 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
         return ERR_BUSY;
     struct group_queue q = {group, state_topic(g->f->state, topic)->uid, queue_id};
     uint64_t known, now_ms = loop_now_ms(g->f->loop);
-    if (gather_offset(g, group, topic, queue_id, &known) != 0 || known != offset)
+    bool is_first = gather_offset(g, group, topic, queue_id, &known) != 0;
+    if (is_first || known != offset)
         lag_trend_note(pulls_on_move(g->pulls, q, now_ms), offset, max, now_ms,
                        (uint64_t)g->f->settings->slow_after_ms);
     struct row *row = row_get(g, group, q.topic_uid, queue_id);
+    if (is_first)
+        row->start = begins_with_commit(g, group) ? offset + 1 : 0;
     row->offset = offset;
     row->reset = last_reset(g, group, topic, queue_id);
     if (done)

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "broker/messaging/groups/filter_recorder.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/member_copies.h"
 #include "broker/pipeline/filter/filters.h"
@@ -246,6 +247,8 @@ uint64_t group_filters_note(struct group_filters *g, struct filter *filter, stru
     const struct topic *t = state_topic_by_uid(g->sets->f->state, g->topic_uid);
     if (t)
         add_pullers(g, t, now_ms);
+    if (t && !is_heartbeat)
+        filter_recorder_note(g->sets->f, str_of(g->group), str_of(t->name), filter, expression);
     if (g->set.count > count || is_new)
         save(g);
     return id;

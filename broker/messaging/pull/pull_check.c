@@ -2,6 +2,7 @@
 #include "broker/messaging/consume/deferral.h"
 #include "broker/messaging/consume/guard.h"
 #include "broker/messaging/consume/rewind.h"
+#include "broker/messaging/groups/filter_recorder.h"
 #include "broker/messaging/groups/group_filters.h"
 #include "broker/messaging/pull/pull.h"
 #include "broker/messaging/pull/suggest.h"
@@ -49,6 +50,8 @@ static bool find_filter(struct check *c, struct str type, struct str expression)
     int32_t code = filters_get(c->pulling->filters, type, expression, &c->found.filter, &err);
     if (code != 0)
         reply_code(&c->req->reply, code, "%s", err.text);
+    else if (c->found.shared || c->o->commits)
+        filter_recorder_note(c->f, c->o->group, c->o->topic, c->found.filter, expression);
     return code == 0;
 }
 

@@ -35,7 +35,7 @@ static void move_offset(struct state *s, const struct offset_move *move)
     for (const struct lease *lease = state_lease_from(leases, 0), *next; lease; lease = next) {
         next = state_lease_from(leases, lease->offset + 1);
         uint64_t first = lease->offset + 1, end = next ? next->offset : leases->cursor;
-        dispositions_erase(s, &q, first, end, DISPOSITION_BIT(DISPOSITION_UNKNOWN));
+        dispositions_erase(s, &q, first, end, DISPOSITIONS_OF_DOUBT);
         (void)dispositions_fill(s, &q, first, end, DISPOSITION_CONSUMED);
     }
     uint64_t committed =
@@ -48,6 +48,9 @@ static void move_offset(struct state *s, const struct offset_move *move)
 const struct table dispositions_table = {
     .letter = DISPOSITIONS_LETTER,
     .name = "dispositions",
+    /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
+    .commands = {{CMD_DISPOSITIONS_TRIM, LEVEL_OWED, COMMAND(dispositions_trim), false,
+                  dispositions_apply_trim}},
     .numbers = "42",
     .load = dispositions_load,
     .digest = dispositions_digest,

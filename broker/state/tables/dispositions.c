@@ -6,13 +6,14 @@
 
 #include "broker/state/internal.h"
 
-#define RECORD_BYTES 25u
+#define RECORD_BYTES    25u
+#define TRIM_RANGES_MAX 8192u /* Limits the work of one entry. The leader proposes the rest again. */
 
 static_assert(DISPOSITION_SKIPPED < RANGE_COUNTED_KINDS);
 
 /* It exists while it has ranges. */
 struct disposition_rec {
-    struct disposition_queue q; /* The group's name lies in `key`. */
+    struct disposition_queue q; /* first: the public view. The group's name lies in `key`. */
     struct topic_rec *topic;
     struct range_set ranges;
     struct disposition_rec *topic_prev, *topic_next;
@@ -51,7 +52,7 @@ static struct disposition_rec *find_or_add(struct state *s, const struct disposi
     if (rec)
         return rec;
     struct key key = queue_key(q);
-    rec = mem_new(1, sizeof *rec + key.len);
+    rec = mem_new(1, sizeof *rec + key.len + 1);
     memcpy(rec->key, key.bytes, key.len);
     rec->q = *q;
     rec->q.group.p = (const char *)rec->key + key.len - q->group.len;
@@ -180,6 +181,22 @@ void dispositions_erase(struct state *s, const struct disposition_queue *q, uint
 
 /* ---- the table ---- */
 
+void dispositions_apply_trim(struct state *s, const struct entry *, const ProtobufCMessage *msg)
+{
+    const Ledgermq__Command__DispositionsTrim *trim = (const Ledgermq__Command__DispositionsTrim *)msg;
+    uint32_t left = TRIM_RANGES_MAX;
+    for (size_t i = 0; i < trim->n_floors; i++) {
+        const Ledgermq__Command__DispositionFloor *floor = trim->floors[i];
+        const struct disposition_queue q = {str_of(floor->group), state_topic_by_uid(s, floor->topic_uid),
+                                            floor->queue_id};
+        if (!q.topic || q.queue_id >= q.topic->queue_count)
+            continue;
+        for (const struct disposition *oldest;
+             left > 0 && (oldest = state_disposition_from(s, &q, 0)) && oldest->end <= floor->offset; left--)
+            dispositions_erase(s, &q, 0, oldest->end, DISPOSITIONS_ALL);
+    }
+}
+
 int dispositions_load(struct state *s, struct rd *key, struct rd *value)
 {
     struct disposition_queue q = {.topic = state_topic_by_uid(s, rd_be32(key))};
@@ -241,6 +258,11 @@ void dispositions_drop_group(struct state *s, struct str group, bool clean_offse
 }
 
 /* ---- reading ---- */
+
+void state_walk_dispositions(struct state *s, struct walk *w)
+{
+    walk_begin(&s->walks, w, s->dispositions.queues, offsetof(struct disposition_rec, hh.next));
+}
 
 const struct disposition *state_disposition_from(const struct state *s, const struct disposition_queue *q,
                                                  uint64_t offset)

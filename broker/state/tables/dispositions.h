@@ -29,11 +29,16 @@ enum disposition_kind {
     DISPOSITION_RELAYED,      /* A relay copied it to another topic for this group. */
     DISPOSITION_UNKNOWN,      /* The group passed it below LEVEL_OWED, or while the table was full. */
     DISPOSITION_CONSUMED,     /* The group had finished it when its offset was moved. */
+    DISPOSITION_FIRST_COMMIT, /* The group's first commit passed it, and nobody knows where the group had begun. */
     DISPOSITION_KINDS,
 };
 #define DISPOSITION_BIT(kind)   (1u << (kind))
 #define DISPOSITIONS_ALL        (DISPOSITION_BIT(DISPOSITION_KINDS) - 1)
 #define DISPOSITIONS_OF_LETTERS (DISPOSITION_BIT(DISPOSITION_RESENT) | DISPOSITION_BIT(DISPOSITION_DISCARDED))
+
+/* These may hide an acknowledgement, so a later one replaces them. */
+#define DISPOSITIONS_OF_DOUBT \
+    (DISPOSITION_BIT(DISPOSITION_UNKNOWN) | DISPOSITION_BIT(DISPOSITION_FIRST_COMMIT))
 
 /* The group's name is valid, and the queue exists. For dead letters, the topic is %DLQ%group. */
 struct disposition_queue {
@@ -56,6 +61,8 @@ uint64_t state_disposition_count(const struct state *s, const struct disposition
 /* Returns the first offset from `offset` on that lies in no range of these kinds. */
 uint64_t state_next_without_disposition(const struct state *s, const struct disposition_queue *q,
                                         uint64_t offset, uint32_t kind_bits);
+/* Begins a walk that gives a const struct disposition_queue * for each that has ranges. A NUL follows its group. */
+void state_walk_dispositions(struct state *s, struct walk *w);
 /* Returns true if so many calls of dispositions_record fit. An entry asks before it changes anything. */
 bool dispositions_have_room(const struct state *s, uint32_t records);
 
@@ -73,7 +80,10 @@ void dispositions_erase(struct state *s, const struct disposition_queue *q, uint
 
 /* ---- for the table's row ---- */
 
+struct entry;
+struct ProtobufCMessage;
 struct topic_rec;
+void dispositions_apply_trim(struct state *s, const struct entry *e, const struct ProtobufCMessage *msg);
 int dispositions_load(struct state *s, struct rd *key, struct rd *value);
 uint64_t dispositions_digest(const struct state *s);
 void dispositions_release(struct state *s);

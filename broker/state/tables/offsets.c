@@ -19,6 +19,7 @@
 #include <utlist.h>
 
 #include "broker/state/internal.h"
+#include "broker/state/tables/filter_history.h"
 #include "broker/state/tables/request_modes.h"
 #include "broker/state/tables/topic_use.h"
 #include "common/base/table_sparse.h"
@@ -30,8 +31,7 @@
 #define FLAG_ACCOUNTED             2u
 
 /* These may lie ahead of an offset that went back, and say nothing once the group has acknowledged the message. */
-#define DISPOSITIONS_ENDED_BY_ACK \
-    (DISPOSITION_BIT(DISPOSITION_CONSUMED) | DISPOSITION_BIT(DISPOSITION_UNKNOWN))
+#define DISPOSITIONS_ENDED_BY_ACK (DISPOSITION_BIT(DISPOSITION_CONSUMED) | DISPOSITIONS_OF_DOUBT)
 
 /* The offsets of one group on one topic. Only queues with an offset have a row: a group that reads one queue of 65,536
  * costs one row. */
@@ -262,6 +262,7 @@ static bool account_move(struct state *s, const struct cursors *c, uint32_t queu
         if (is_accounted)
             (void)dispositions_fill(s, &q, to, from, DISPOSITION_CONSUMED);
         dispositions_erase(s, &q, to, from, undone);
+        filter_history_rewind(s, &q, to);
         return is_accounted;
     }
     if (cause != DISPOSITION_CONSUMED)
@@ -317,11 +318,7 @@ void offset_pass(struct state *s, struct topic_rec *t, struct str group, uint32_
 void offset_put(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id, uint64_t offset,
                 struct reset_mark mark)
 {
-    /* A group's place is stored before its first message. Only a later queue begins at 0 without a row. */
-    const struct cursors *c = cursors_find(s, t, group);
-    bool has_begun = cursor_find(c, queue_id) || (c && queue_id >= c->queues);
-    offset_pass(s, t, group, queue_id, offset, mark,
-                has_begun ? DISPOSITION_CONSUMED : DISPOSITION_BEFORE_START);
+    offset_pass(s, t, group, queue_id, offset, mark, DISPOSITION_CONSUMED);
 }
 
 static void offset_delete(struct state *s, struct topic_rec *t, struct str group, uint32_t queue_id)
@@ -380,6 +377,18 @@ static bool is_behind_pop(const struct state *s, const struct cursors *c, uint32
     return mode && mode->pop;
 }
 
+/* A group's first commit says where it began, if the leader knows that. A later queue begins at 0. */
+static void put_start(struct state *s, struct topic_rec *t, const struct cursors *c,
+                      const Ledgermq__Command__OffsetCommit *commit)
+{
+    if (s->level < LEVEL_OWED || cursor_find(c, commit->queue_id) || (c && commit->queue_id >= c->queues))
+        return;
+    bool is_known = commit->start > 0;
+    offset_pass(s, t, str_of(commit->group), commit->queue_id,
+                is_known ? MIN(commit->start - 1, commit->offset) : commit->offset, (struct reset_mark){0},
+                is_known ? DISPOSITION_BEFORE_START : DISPOSITION_FIRST_COMMIT);
+}
+
 /* False: it was refused. */
 static bool commit_one(struct state *s, const Ledgermq__Command__OffsetCommit *commit)
 {
@@ -412,6 +421,7 @@ static bool commit_one(struct state *s, const Ledgermq__Command__OffsetCommit *c
         return true;
     struct progress_row *row = commit->passed_earlier_pieces ? cursor_find(c, commit->queue_id) : NULL;
     if (!commit->passed_earlier_pieces) {
+        put_start(s, t, c, commit);
         offset_put(s, t, group, commit->queue_id, commit->offset, mark_after(s, mark, commit->offset));
     } else if (row && row->offset == 0) {
         row->passed_earlier_pieces = true;

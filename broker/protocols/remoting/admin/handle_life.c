@@ -8,13 +8,11 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-#include "broker/messaging/consume/pop_progress.h"
+#include "broker/messaging/consume/group_verdicts.h"
 #include "broker/messaging/stats/recent.h"
 #include "broker/pipeline/admission/admission.h"
-#include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/context/counters.h"
-#include "broker/pipeline/filter/filters.h"
 #include "broker/pipeline/message/fetch.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/remoting/handlers.h"
@@ -24,15 +22,14 @@
 #include "common/protocol/codes.h"
 #include "dledger/locate.h"
 
-#define INQUIRIES_MAX  4u    /* at once: followers that catch up need the store's other DL_STORE_LOADS_MAX */
-#define GROUPS_MAX     1000u /* in one answer */
-#define LISTED_MAX     1000u /* pulls in one answer */
-#define EXPRESSION_MAX 1024u /* bytes of a subscription that is looked at */
+#define INQUIRIES_MAX 4u    /* at once: followers that catch up need the store's other DL_STORE_LOADS_MAX */
+#define LISTED_MAX    1000u /* pulls in one answer */
 
 struct inquiry {
     struct pending *request;
     struct buf *bytes;
     struct message message; /* lent by `bytes` */
+    dl_pos_t log_position;
 };
 
 static void put_text(struct jw *w, const char *key, struct str value)
@@ -117,55 +114,6 @@ static void put_parking(const struct front *f, struct jw *w, const struct messag
         put_text(w, "outcome", STR("recalled"));
 }
 
-/* An SQL condition may take long to judge, so it is only shown. */
-static void put_subscription(const struct front *f, struct jw *w, struct str group, const struct message *m)
-{
-    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
-    const struct subscription *s = g ? clients_subscription(g, m->topic) : NULL;
-    if (!s || strnlen(s->expression, EXPRESSION_MAX + 1) > EXPRESSION_MAX)
-        return;
-    put_text(w, "subscription", str_of(s->expression));
-    if (!filters_is_by_tags(str_of(s->type)))
-        return;
-    struct filter *filter = filter_of_tags(str_of(s->expression));
-    jw_put_bool(w, "matches", filter_message(filter, m));
-    filter_free(filter);
-}
-
-static void put_lease(const struct front *f, struct jw *w, const struct progress *p, const struct message *m)
-{
-    const struct lease_queue *q = state_lease_queue(f->state, p->group, p->topic, (uint32_t)m->queue_id);
-    const struct lease *lease = state_lease(q, m->queue_offset);
-    if (q)
-        jw_put_u64(w, "cursor", q->cursor);
-    if (!lease)
-        return;
-    uint64_t now_ms = pop_progress_time(f);
-    jw_put_u64(w, "attempt", lease->attempt);
-    jw_put_u64(w, "invisibleMs", lease->visible_ms > now_ms ? lease->visible_ms - now_ms : 0);
-}
-
-static void put_groups(const struct front *f, struct jw *w, const struct message *m)
-{
-    struct walk walk;
-    state_walk_progress_on_topic(f->state, m->topic, &walk);
-    jw_put_array(w, "groups");
-    for (uint32_t n = 0; n < GROUPS_MAX && walk_peek(&walk); n++) {
-        const struct progress *p = walk_next(&walk);
-        uint64_t offset;
-        jw_object(w);
-        put_text(w, "group", p->group);
-        if (state_offset(f->state, p->group, m->topic, (uint32_t)m->queue_id, &offset) == 0)
-            jw_put_u64(w, "offset", offset);
-        put_lease(f, w, p, m);
-        put_subscription(f, w, p->group, m);
-        jw_end_object(w);
-    }
-    jw_end_array(w);
-    jw_put_bool(w, "more", walk_peek(&walk));
-    walk_end(&walk);
-}
-
 /* `then`: gate_end or gate_again. */
 static void finish(struct inquiry *q, void (*then)(struct pending *p))
 {
@@ -192,7 +140,7 @@ static void on_located(void *arg, const struct record_head *head)
     if (head)
         put_entry(f, &w, head);
     put_parking(f, &w, &q->message);
-    put_groups(f, &w, &q->message);
+    group_verdicts_put(f, &w, &q->message, q->log_position);
     jw_end_object(&w);
     reply_body(&q->request->reply, &body);
     finish(q, gate_end);
@@ -228,7 +176,8 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
     } else {
         q->bytes = buf_ref(bytes);
         q->message = *m;
-        dl_locate(f->store, log_position_of(f, m), state_applied(f->state), on_located, q);
+        q->log_position = log_position_of(f, m);
+        dl_locate(f->store, q->log_position, state_applied(f->state), on_located, q);
     }
 }
 

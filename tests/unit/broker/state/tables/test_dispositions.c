@@ -50,7 +50,7 @@ static const char *verdicts(void)
     struct disposition_queue q = queue();
     for (uint32_t i = 0; i < MESSAGES; i++) {
         struct message_verdict v = state_verdict(rig.state, &q, i);
-        text[i] = (char)(!v.has_kind ? '.' : (v.is_pending ? "EDSRBIYUC" : "edsrbiyuc")[v.kind]);
+        text[i] = (char)(!v.has_kind ? '.' : (v.is_pending ? "EDSRBIYUCF" : "edsrbiyucf")[v.kind]);
     }
     return text;
 }
@@ -59,9 +59,9 @@ static const char *verdicts(void)
 static void consume_to(uint64_t offset)
 {
     const struct reset_mark *mark = state_reset_mark(rig.state, STR("g"), STR("T"), 0);
-    Ledgermq__Command__OffsetCommit *one =
-        PROTO(OffsetCommit, offset_commit, .group = "g", .topic_uid = rig_uid(&rig, "T"), .offset = offset,
-              .reset = mark ? mark->entry : 0);
+    Ledgermq__Command__OffsetCommit *one = PROTO(
+        OffsetCommit, offset_commit, .group = "g", .topic_uid = rig_uid(&rig, "T"), .offset = offset,
+        .reset = mark ? mark->entry : 0, .start = state_level(rig.state) >= LEVEL_OWED ? offset + 1 : 0);
     EXPECT_OK(APPLY(OFFSETS_COMMIT, OffsetsCommit, .commits = &one, .n_commits = 1));
 }
 
@@ -242,6 +242,33 @@ START_TEST(records_go_with_their_group_and_topic_but_letters_outlive_the_group)
 }
 END_TEST
 
+START_TEST(a_first_commit_proves_only_what_lies_behind_a_known_start)
+{
+    EXPECT_OK(commit("g", "T", 0, 3));
+    EXPECT_VERDICTS("fff.......");
+    EXPECT_OK(delete_group("g", true));
+    Ledgermq__Command__OffsetCommit *one =
+        PROTO(OffsetCommit, offset_commit, .group = "g", .topic_uid = rig_uid(&rig, "T"), .offset = 5,
+              .start = 2 + 1);
+    EXPECT_OK(APPLY(OFFSETS_COMMIT, OffsetsCommit, .commits = &one, .n_commits = 1));
+    EXPECT_VERDICTS("bbccc.....");
+}
+END_TEST
+
+START_TEST(a_trim_takes_the_ranges_that_lie_wholly_below_the_floor)
+{
+    record(0, 2, DISPOSITION_RESENT);
+    record(2, 3, DISPOSITION_DISCARDED);
+    record(4, 7, DISPOSITION_RESENT);
+    Ledgermq__Command__DispositionFloor *floors[] = {
+        PROTO(DispositionFloor, disposition_floor, .group = "g", .topic_uid = 99, .offset = 9),
+        PROTO(DispositionFloor, disposition_floor, .group = "g", .topic_uid = rig_uid(&rig, "T"),
+              .offset = 6)};
+    EXPECT_CHANGED(APPLY(DISPOSITIONS_TRIM, DispositionsTrim, .floors = floors, .n_floors = 2));
+    EXPECT_VERDICTS("....EEE...");
+}
+END_TEST
+
 START_TEST(a_damaged_record_is_refused)
 {
     consume_to(2);
@@ -270,6 +297,8 @@ int main(void)
     tcase_add_test(tc, ranges_agree_with_an_array);
     tcase_add_test(tc, scattered_letters_join_into_one_range_with_both_times);
     tcase_add_test(tc, records_go_with_their_group_and_topic_but_letters_outlive_the_group);
+    tcase_add_test(tc, a_first_commit_proves_only_what_lies_behind_a_known_start);
+    tcase_add_test(tc, a_trim_takes_the_ranges_that_lie_wholly_below_the_floor);
     tcase_add_test(tc, a_damaged_record_is_refused);
     tc = add_case(suite, "upgrade", open_old_topic, teardown);
     tcase_add_test(tc, an_offset_from_an_older_level_proves_nothing);
