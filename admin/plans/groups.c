@@ -10,7 +10,9 @@
 #include "admin/plans/offsets.h"
 #include "admin/plans/topics.h"
 #include "common/json/json_put.h"
+#include "common/protocol/pop.h"
 #include "common/text/nearest.h"
+#include "common/text/spelling.h"
 
 #define GROUPS_AT_ONCE 1000u /* Limits the groups in one request. */
 
@@ -270,6 +272,53 @@ static int check_new_settings(const struct json *settings, struct err *err)
     return 0;
 }
 
+static bool read_delay(struct str text, int64_t *ms)
+{
+    return spelling_duration(text, "ms", ms) && *ms >= 1 && *ms <= POP_INVISIBLE_MAX_MS;
+}
+
+/* A list of delays is not offered: the SDKs would begin with its first delay, and brokers with its third. */
+static int write_retry_policy(struct jw *w, struct str text, struct err *err)
+{
+    bool is_default = str_is(text, "default");
+    const char *dots = text.len > 0 ? memmem(text.p, text.len, "..", 2) : NULL;
+    struct str first = dots ? (struct str){text.p, (size_t)(dots - text.p)} : text;
+    struct str last = dots ? (struct str){dots + 2, text.len - first.len - 2} : text;
+    int64_t first_ms = 0, last_ms = 0;
+    if (!is_default && !(read_delay(first, &first_ms) && read_delay(last, &last_ms) && first_ms <= last_ms))
+        return err_set(err, ERR_INVALID,
+                       "retryDelays \"%.*s\": a delay from 1ms to 7d, a rising range such as 1s..10m, or "
+                       "default is wanted",
+                       (int)text.len, text.p ? text.p : "");
+    jw_object(w);
+    jw_put_cstr(w, model_name(ROW_RETRY_TYPE), is_default ? model_row(ROW_RETRY_TYPE)->usual : "EXPONENTIAL");
+    if (!is_default) {
+        jw_put_object(w, model_name(ROW_EXPONENTIAL));
+        jw_put_i64(w, model_name(ROW_INITIAL_DELAY), first_ms);
+        jw_put_i64(w, model_name(ROW_LONGEST_DELAY), last_ms);
+        jw_put_i64(w, model_name(ROW_DELAY_MULTIPLIER), 2);
+        jw_end_object(w);
+    }
+    jw_end_object(w);
+    return 0;
+}
+
+/* Puts the policy for the argument retryDelays, if it is given, into *settings, a value. */
+static int add_retry_policy(const struct plan *p, char **settings, struct err *err)
+{
+    if (!json_get(p->args, "retryDelays"))
+        return 0;
+    struct bld text = bld_of(VALUE_MAX_BYTES);
+    struct jw w = jw_of(&text);
+    char *policy = NULL;
+    int rc = write_retry_policy(&w, json_get_str(p->args, "retryDelays"), err);
+    if (rc == 0 && value_take(&policy, &text))
+        value_set_member(settings, str_of(model_name(ROW_RETRY_POLICY)), policy);
+    bld_drop(&text);
+    free(policy);
+    return rc;
+}
+
 int preview_create_group(struct plan *p, struct err *err)
 {
     const struct json *settings = json_get(p->args, "settings");
@@ -280,6 +329,7 @@ int preview_create_group(struct plan *p, struct err *err)
     char *value = NULL;
     if (rc == 0 && !value_set_merged(&value, json_root(defaults), settings))
         rc = err_set(err, ERR_TOO_LARGE, "the settings are too long");
+    rc = rc != 0 ? rc : add_retry_policy(p, &value, err);
     struct json_doc *merged = value_parse(value);
     rc = rc != 0 ? rc : named_add(p, &group_kind, err);
     rc = rc != 0 ? rc : named_create(p, groups_change, json_root(merged), err);
@@ -296,6 +346,17 @@ static int change_all(struct plan *p, const char *settings, struct err *err)
     for (uint32_t i = 0; i < p->count && rc == 0; i++)
         rc = groups_change(&p->steps[i], json_root(doc), err);
     json_free(doc);
+    return rc;
+}
+
+int preview_alter_group(struct plan *p, struct err *err)
+{
+    char *settings = NULL;
+    int rc = value_set_node(&settings, json_get(p->args, "settings"))
+                 ? add_retry_policy(p, &settings, err)
+                 : err_set(err, ERR_TOO_LARGE, "the settings are too long");
+    rc = rc != 0 ? rc : change_all(p, settings, err);
+    free(settings);
     return rc;
 }
 

@@ -7,6 +7,8 @@
 /* With the argument [replacesAttributes], a step removes the attributes that its `after` lacks. */
 extern const struct step_kind group_kind;
 
+/* These two also take retryDelays: "5s", "1s..10m", which doubles, or "default". */
+plan_preview preview_alter_group;  /* group, settings [cluster] */
 plan_preview preview_create_group; /* also takes settings */
 plan_preview preview_pause_group, preview_resume_group;
 plan_preview preview_delete_groups; /* with their offsets, retries and dead letters */

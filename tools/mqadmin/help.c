@@ -31,6 +31,7 @@ const char *const help_description[] = {
     "Subcommands that change something take `--dry-run`, which prints the plan or the requests. Servers may "
     "still refuse them. A change is not atomic across broker groups or nameservers; after a failure, the "
     "output says where it was made.",
+    "With `--json`, an error is a line of standard error with the members `error` and `command`. "
     "The exit status is 0 for success, 1 for failure, and 2 for a usage error. `reconcile` and `doctor` "
     "report findings with 3 and 4; `spoolReplay`, `canStop`, `drainReplica`, `waitReady` and `verifyBackup` "
     "with 3.",

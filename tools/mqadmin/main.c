@@ -5,7 +5,6 @@
 #include <signal.h>
 #include <stdlib.h>
 
-#include "common/base/escape.h"
 #include "common/base/log.h"
 #include "common/base/version.h"
 #include "tools/mqadmin/candidates.h"
@@ -27,6 +26,9 @@
     X(daily_group_verbs) \
     X(daily_user_verbs) \
     X(daily_message_verbs) \
+    X(daily_role_verbs) \
+    X(daily_quota_verbs) \
+    X(daily_cluster_verbs) \
     X(profile_verbs) \
     X(cluster_verbs) \
     X(doctor_verbs) \
@@ -90,7 +92,7 @@ static int run_once(struct admin *a)
         rc = whole_run(a, &err);
     fflush(stdout);
     if (rc != 0)
-        report_notice("%s: %s", a->name, err.text);
+        report_error(a, "%s", err.text);
     return rc;
 }
 
@@ -99,7 +101,7 @@ static int run(struct admin *a)
 {
     struct err err;
     if (connection_open(a, &err) != 0) {
-        report_notice("%s", err.text);
+        report_plain_error(a, err.text);
         return err.code;
     }
     int rc = run_once(a);
@@ -118,36 +120,43 @@ static bool asks_for_help(const char *word)
     return word && (strcmp(word, "help") == 0 || strcmp(word, "-h") == 0 || strcmp(word, "--help") == 0);
 }
 
+/* After a usage error the options are not all read, so --json is looked for among the words. */
+static bool asks_for_json(char **words)
+{
+    while (*words && !str_is_nocase(str_of(*words), "--json"))
+        words++;
+    return *words;
+}
+
+/* `words` may begin with shared options. */
 static int no_such_verb(char **words)
 {
+    const struct admin a = {.json = asks_for_json(words)};
+    words = lookup_skip_options(words);
     const char *why = refused_why(words[0]), *noun = lookup_noun(words[0]);
-    if (why) {
-        report_notice("%s: %s", words[0], why);
-        return EXIT_FAILURE;
-    }
     const struct admin_verb *guess = lookup_guess(subjects, words);
-    bool has_action = noun && words[1] && words[1][0] != '-';
-    if (noun && !has_action) {
-        report_notice("%s needs an action:", noun);
-        help_actions(subjects, noun, stderr);
-        return EXIT_USAGE;
-    }
-    char name[LOOKUP_NAME_SIZE];
-    escape_fprintf(stderr, "mqadmin: no subcommand \"%s%s%s\"; ", words[0], noun ? " " : "",
-                   noun ? words[1] : "");
-    if (guess)
-        fprintf(stderr, "did you mean \"%s\"?\n", lookup_spell(guess, name));
+    char text[2 * ERR_TEXT_MAX], name[LOOKUP_NAME_SIZE];
+    if (why)
+        snprintf(text, sizeof text, "%s: %s", words[0], why);
+    else if (noun && (!words[1] || words[1][0] == '-'))
+        snprintf(text, sizeof text, "%s needs an action%s", noun, a.json ? "" : ":");
     else
-        fprintf(stderr, "mqadmin help all lists them\n");
-    if (noun)
+        snprintf(text, sizeof text, "no subcommand \"%.200s%s%.200s\"; %s%s%s", words[0], noun ? " " : "",
+                 noun ? words[1] : "", guess ? "did you mean \"" : "mqadmin help all lists them",
+                 guess ? lookup_spell(guess, name) : "", guess ? "\"?" : "");
+    report_plain_error(&a, text);
+    if (why)
+        return EXIT_FAILURE;
+    if (noun && !a.json)
         help_actions(subjects, noun, stderr);
-    else if (words[0][0] != '\0')
+    else if (words[0][0] != '\0' && !a.json)
         help_starting(subjects, words[0], stderr);
     return EXIT_USAGE;
 }
 
 static int help(char **words)
 {
+    words = lookup_skip_options(words);
     const char *about = words[0] ? words[0] : "";
     static const struct {
         const char *name;
@@ -191,13 +200,14 @@ int main(int argc, char **argv)
     struct admin a = {0};
     a.verb = lookup_take(subjects, words, a.name);
     if (!a.verb) {
-        words = lookup_skip_options(words);
-        return asks_for_help(words[1]) ? help(words) : no_such_verb(words);
+        char **rest = lookup_skip_options(words);
+        return asks_for_help(rest[1]) ? help(rest) : no_such_verb(words);
     }
     struct err err;
     log_set_level(LOG_LEVEL_ERROR);
     if (admin_read_options(&a, words, &err) != 0 || (!a.help && connection_choose(&a, &err) != 0)) {
-        report_notice("%s", err.text);
+        a.json |= asks_for_json(words);
+        report_plain_error(&a, err.text);
         return EXIT_USAGE;
     }
     if (a.help) {

@@ -49,7 +49,7 @@ int whole_run(struct admin *a, struct err *err)
         return rc;
     fflush(stdout);
     if (rc != 0)
-        report_notice("%s: %s", a->name, err->text);
+        report_error(a, "%s", err->text);
     if (unconfirmed[0])
         report_notice("%s may be part of a drill, so its changes stay its own. When the "
                       "other groups are back, equalizeGroups --from %s spreads them.",

@@ -30,7 +30,7 @@ def all_names(user):
 def help_is_one_screen(root):
     user = ShellUser(root)
     screen = user.admin("--help")
-    assert screen == user.admin("", 2) == user.admin("help")
+    assert screen == user.admin("", 2) == user.admin("help") == user.admin("help -h")
     assert len(screen.splitlines()) < 24 and max(map(len, screen.splitlines())) <= 100, screen
     shown = {f"{noun} {action}" for noun, actions in re.findall(r"^  (\w+) +([a-z, ]+)$", screen, re.M)
              for action in actions.split(", ")}

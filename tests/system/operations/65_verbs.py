@@ -262,7 +262,7 @@ def test_manual_and_completion(root):
     assert complete("") == ["help", "version", *nouns, *(verb for verb in verbs if not verb.startswith(nouns))]
     assert complete("topicR") == ["topicRoute"]
     assert complete("deleteTopic", "-t", "T", "--d") == ["--discard", "--dry-run"] and complete("importMessages", "-f", "") == []
-    assert "createUser" in admin("updateAclConfig", want=1) and "transferLeader" in admin("getControllerConfig", want=1)
+    assert "user create" in admin("updateAclConfig", want=1) and "transferLeader" in admin("getControllerConfig", want=1)
     assert page["markdown"] == pathlib.Path(brokers.TOP, "docs/reference/mqadmin.md").read_text(), "run: mqadmin help markdown >docs/reference/mqadmin.md"
 
 

@@ -191,7 +191,7 @@ def json_lines_copy_messages(root):
 def a_bad_line_stops_produce(root):
     client = start(root, maxMessageSize=2000).at("a")
     good = b'{"body":"k:v"}\n'
-    cases = (("--json", b"{", "line 3"), ("--json", b'{"body":"x","tag":"t"}', '"tag" is unknown'), ("", b"a\0", "--raw"),
+    cases = (("--json", b"{", "line 3"), ("--json", b'{"body":"x","tag":"t"}', r'\"tag\" is unknown'), ("", b"a\0", "--raw"),
              ("", b"a\0", "line 3: it is in UTF-16"),
              ("-K :", b"k:", "a body must have"), ("", b"x" * 2001, "line 3: not acknowledged"))
     for options, bad, cause in cases:

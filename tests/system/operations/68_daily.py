@@ -80,6 +80,7 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
     undo = re.findall("^To undo: mqadmin (.*)", user.admin("group reset G --to end"), re.M)
     assert offsets() == [3, 3]
     for line in undo:
+        assert line.startswith("group reset ")
         user.admin(line)
     assert offsets() == [1, 1]
     for line, after in (("group reset G --to beginning --topic U", [1, 0]), ("group reset G --to -2h", [0, 0]),
@@ -90,6 +91,8 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
     for line, cause in (("G", "--to"), ("G --to end --offset 1", "--to"), ("G --offset 1", "--queue"),
                         ("Typo --to end", "--topic"), ("G --to end --queue 0", "--broker"),
                         ("G --to soon", "--to soon is no time: beginning, end"), ("G --to 5", "--offset"),
+                        ("G --offsets a:0=1", "--topic"), ("G --topic T --offsets a:0=1 --to end", "excludes"),
+                        ("G --topic T --offsets a:0=1", "--discard"), ("G --topic T --offsets a:x", "brokers of the topic"),
                         ("Typo --to end --topic T", "Typo"), ("G --to end --topic ''", "topic")):
         assert cause in user.admin(f"group reset {line}", 1), line
     assert offsets() == [0, 3]
@@ -98,7 +101,6 @@ def a_reset_takes_all_topics_and_can_be_undone(root):
     remedies = until(lambda: re.findall("^ +mqadmin (.*)", user.admin("group lag G"), re.M), "the group lacks clients")
     for line in remedies:
         assert line.startswith("group ") and "dry run" in user.admin(line), line
-    assert "mqadmin group " not in user.admin("backlog G")
     assert "no running broker has the group Typo" in user.admin("group lag Typo")
     assert "--since soon is no time" in user.admin("dlq list G --since soon", 1)
     assert "--until is before --since" in user.admin("dlq list G --since 1h --until 2h", 1)
@@ -210,6 +212,11 @@ def one_of_several_clusters_must_be_named(root):
         until(lambda line=line: {"T", "b", "Other", "%DLQ%g"} <= set(user.admin(line).split()), line)
     assert [user.admin(f"topic list -c {name}") for name in ("Other", "DefaultCluster")] == ["T\n", ""]
     assert "several clusters" in user.admin("exportDefinitions --yaml", 1)
+    cluster.at("b").put("T", b"x")
+    cluster.at("b").commit(0, group="-g")
+    assert "several clusters" in user.admin("group reset --group -g --to end", 1)
+    user.admin(re.search("^To undo: mqadmin (.*)", user.admin("group reset --group -g --to end -c Other"), re.M)[1])
+    assert cluster.at("b").committed(group="-g") == 0
     kill(cluster, "b")
     assert "a cluster that is down" in user.admin("topic create T", 1)
 

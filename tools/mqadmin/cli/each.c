@@ -9,7 +9,7 @@
 static int add_failure(const struct admin *a, int earlier, const struct err *why, struct err *err)
 {
     if (earlier != 0)
-        report_notice("%s: %s", a->name, err->text);
+        report_error(a, "%s", err->text);
     *err = *why;
     return why->code;
 }

@@ -12,7 +12,7 @@ void following_print(const struct admin *a, const char *member)
 
 void following_print_missed(struct admin *a, const char *member)
 {
-    report_notice("%s: incomplete, a whole broker group is down: %s; " GROUP_DOWN_CURE "", a->name, member);
+    report_error(a, "incomplete, a whole broker group is down: %s; " GROUP_DOWN_CURE, member);
     a->exit_status = EXIT_FAILURE;
 }
 
@@ -38,7 +38,7 @@ static void print_member(struct admin *a, const struct runner *r, const char *me
 
 static void print_kept(struct admin *a, const char *what)
 {
-    report_notice("%s: a broker group that is down keeps its %s: repeat this when it is back", a->name, what);
+    report_error(a, "a broker group that is down keeps its %s: repeat this when it is back", what);
     a->exit_status = EXIT_FAILURE;
 }
 

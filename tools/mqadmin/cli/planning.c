@@ -185,7 +185,7 @@ static void print_done(struct runner *runner, const struct plan *p)
 
 static void print_failure(struct runner *runner, const struct err *why)
 {
-    report_notice("%s: %s", ((struct planning *)runner)->admin->name, why->text);
+    report_error(((struct planning *)runner)->admin, "%s", why->text);
 }
 
 /* ---- running ---- */

@@ -9,6 +9,7 @@
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/files/stream.h"
+#include "common/json/json_put.h"
 #include "tools/mqadmin/cli/zone.h"
 
 #define FORMATTED_MAX 4096 /* bytes of report_fmt and report_done; more are cut */
@@ -275,6 +276,36 @@ void report_notice(const char *fmt, ...)
     escape_fprintf(stderr, "mqadmin: %s\n", text);
 }
 
+void report_plain_error(const struct admin *a, const char *text)
+{
+    if (!a->json) {
+        report_notice("%s", text);
+        return;
+    }
+    struct admin_out o;
+    admin_out_begin(&o);
+    jw_object(&o.w);
+    jw_put_cstr(&o.w, "error", text);
+    if (a->name[0])
+        jw_put_cstr(&o.w, "command", a->name);
+    jw_end_object(&o.w);
+    escape_fprintf(stderr, "%.*s\n", (int)admin_out_text(&o).len, admin_out_text(&o).p);
+    bld_drop(&o.text);
+}
+
+void report_error(const struct admin *a, const char *fmt, ...)
+{
+    char text[FORMATTED_MAX];
+    va_list args;
+    va_start(args, fmt);
+    vsnprintf(text, sizeof text, fmt, args);
+    va_end(args);
+    if (a->json)
+        report_plain_error(a, text);
+    else
+        report_notice("%s: %s", a->name, text);
+}
+
 void report_cut(const char *things, char letter)
 {
     if (fflush(stdout) == 0 && !ferror(stdout))
@@ -303,7 +334,7 @@ bool report_end(struct admin *a, bool failed)
     a->report = NULL;
     struct err err;
     if (!failed && stream_flush(stdout, "-", &err) != 0) {
-        report_notice("%s", err.text);
+        report_plain_error(a, err.text);
         a->exit_status = 1;
     }
     if (!ferror(stdout))

@@ -56,6 +56,11 @@ void report_done(struct admin *a, const char *where, const char *fmt, ...) PRINT
 
 /* Prints a line about the result on standard error, also with --json, so that no pipe takes it for data. Any thread. */
 void report_notice(const char *fmt, ...) PRINTF_LIKE(1, 2);
+/* Prints why the subcommand, or a part of it, has failed, on standard error. With --json the line is an object with
+ * "error" and, once the subcommand is known, "command". */
+void report_error(const struct admin *a, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* The same for a text that names the subcommand itself, or is not about it. */
+void report_plain_error(const struct admin *a, const char *text);
 /* Prints the notice that a listing of `things` has ended at the limit which this option sets. */
 void report_cut(const char *things, char letter);
 

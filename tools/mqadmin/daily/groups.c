@@ -4,7 +4,8 @@
 #include <stdlib.h>
 
 #include "admin/plans/definitions.h"
-#include "admin/plans/named.h"
+#include "common/json/json_put.h"
+#include "tools/mqadmin/cli/connection.h"
 #include "tools/mqadmin/cli/each.h"
 #include "tools/mqadmin/daily/names.h"
 #include "tools/mqadmin/daily/objects.h"
@@ -15,6 +16,8 @@
 #define GROUP_OPTIONS {'g', "group", OPT_NAME, "consumer group"}, ONE_CLUSTER_OPTION
 #define SETTING_OPTIONS                                                                        \
     {'r', "retries", OPT_VALUE, "retries before a message is dead, unless the consumer says"}, \
+        {'d', "retryDelays", OPT_VALUE,                                                        \
+         "for gRPC push and shared consumers: 5s, 1s..10m (doubling) or default"},             \
         {'e', "enabled", OPT_BOOLEAN, "false: it gets no messages"},                           \
         {'o', "orderly", OPT_BOOLEAN, "true: it consumes in order"},                           \
         {'B', "broadcast", OPT_BOOLEAN, "false: it may not consume by broadcast"}
@@ -79,7 +82,8 @@ static void report_settings(struct admin *a, const struct plan *p)
                                             {"#Retries", "retries", -8},
                                             {"#Enabled", "enabled", -8},
                                             {"#Orderly", "orderly", -8},
-                                            {"#Broadcast", "broadcast", 0},
+                                            {"#Broadcast", "broadcast", -10},
+                                            {"#Retry Policy", NULL, 0},
                                             {NULL, "settings", 0},
                                             {0}};
     report_table(a, "brokers", columns);
@@ -90,6 +94,11 @@ static void report_settings(struct admin *a, const struct plan *p)
         report_bool(a, model_get_bool(json_root(doc), ROW_CONSUME));
         report_bool(a, model_get_bool(json_root(doc), ROW_ORDERLY));
         report_bool(a, model_get_bool(json_root(doc), ROW_BROADCAST));
+        const struct json *policy = json_get(json_root(doc), model_name(ROW_RETRY_POLICY));
+        if (json_count(policy) > 1) /* Its type alone changes no delay. */
+            report_node(a, policy);
+        else
+            report_text(a, "default");
         report_node(a, json_root(doc));
         json_free(doc);
     }
@@ -161,10 +170,23 @@ static const struct admin_verb lag_verb = {
 
 #define SMALL_NUMBER_MAX 9999999 /* Eight digits may be a date. */
 
+/* The list names its broker groups, which may belong to several clusters. */
+static int reset_to_list(struct admin *a, struct err *err)
+{
+    if (!admin_has(a, 't') || admin_has_any(a, "csbqof"))
+        return err_set(
+            err, ERR_INVALID,
+            "--offsets needs --topic, and excludes --to, --offset, --cluster, --broker, --queue and --force");
+    return offsets_set_listed(a, 'O', err);
+}
+
 static int reset_group(struct admin *a, struct err *err)
 {
+    if (admin_has(a, 'O'))
+        return reset_to_list(a, err);
     if (admin_has(a, 's') == admin_has(a, 'o'))
-        return err_set(err, ERR_INVALID, "give either --to, with beginning, end or a time, or --offset");
+        return err_set(err, ERR_INVALID,
+                       "give either --to, with beginning, end or a time, or --offset, or --offsets");
     if (admin_has(a, 'o') && !admin_has(a, 'q'))
         return err_set(err, ERR_INVALID, "--offset needs --topic, --broker and --queue");
     if (admin_has(a, 'q') && !(admin_has(a, 'b') && admin_has(a, 't')))
@@ -175,7 +197,10 @@ static int reset_group(struct admin *a, struct err *err)
         return err_set(err, ERR_INVALID, "--to takes a time, such as -2h; give an offset with --offset");
     if (admin_has(a, 's') && admin_names_end(a, 's'))
         admin_set(a, 'D', ""); /* The end gives the backlog up by name. */
-    int rc = offsets_reset_topics(a, err);
+    int rc = admin_has(a, 'b') ? 0 : connection_choose_cluster(a, err);
+    if (rc != 0)
+        return rc;
+    rc = offsets_reset_topics(a, err);
     if (rc == ERR_NOT_FOUND && !admin_has(a, 't'))
         return err_set(err, rc, "%s; check its name, or give --topic", err->text);
     return rc;
@@ -183,15 +208,16 @@ static int reset_group(struct admin *a, struct err *err)
 
 static const struct admin_verb reset_verb = {
     "groupReset",
-    "Move a consumer group's offsets to a time",
+    "Move a consumer group's offsets to a time, or to given numbers",
     reset_group,
-    PLANNING_FLAGS | VERB_ONE_CLUSTER | VERB_OF_TOPIC,
+    PLANNING_FLAGS | VERB_OF_TOPIC,
     {GROUP_OPTIONS,
      {'s', "to", OPT_VALUE, "go on at this time; end or now skips the backlog"},
      {'t', "topic", OPT_VALUE, "this topic only (all that the group reads)"},
      {'b', "broker", OPT_VALUE, "this broker group only"},
      {'q', "queue", OPT_VALUE, "with --topic and --broker: this queue only"},
      {'o', "offset", OPT_VALUE, "with --queue: this offset instead of a time"},
+     {'O', "offsets", OPT_VALUE | LIST_SEMICOLONS, "with --topic: " OFFSETS_MEANING},
      FORCE_OPTION,
      SKIP_DISCARD_OPTION}};
 
@@ -201,6 +227,8 @@ static int put_settings(const struct admin *a, struct jw *w, struct err *err)
 {
     char *settings = NULL;
     int rc = objects_add_settings(a, MODEL_GROUP, &settings, err);
+    if (admin_has(a, 'd'))
+        jw_put_cstr(w, "retryDelays", admin_value(a, 'd'));
     value_put(w, "settings", settings ? settings : "{}");
     free(settings);
     return rc;
@@ -217,18 +245,10 @@ static const struct admin_verb create_verb = {"groupCreate",
                                               OBJECT_CHANGES | VERB_OF_CLUSTER,
                                               {GROUP_OPTIONS, SETTING_OPTIONS, IF_NOT_EXISTS_OPTION}};
 
-static int preview_alter(struct plan *p, struct err *err)
-{
-    int rc = named_add_existing(p, &group_kind, err);
-    for (uint32_t i = 0; i < p->count && rc == 0; i++)
-        rc = groups_change(&p->steps[i], json_get(p->args, "settings"), err);
-    return rc;
-}
-
 static int alter_group(struct admin *a, struct err *err)
 {
-    int rc = objects_require_change(a, "reoB", err);
-    return rc != 0 ? rc : objects_change(a, preview_alter, put_settings, err);
+    int rc = objects_require_change(a, "rdeoB", err);
+    return rc != 0 ? rc : objects_change(a, preview_alter_group, put_settings, err);
 }
 
 static const struct admin_verb alter_verb = {"groupAlter",

@@ -28,7 +28,7 @@ static int list_profiles(struct admin *a, struct err *err)
     for (uint32_t i = 0; i < names.count; i++) {
         struct profile p;
         if (profile_read(names.at[i], &p, err) != 0) {
-            report_notice("%s", err->text);
+            report_plain_error(a, err->text);
             a->exit_status = EXIT_FAILURE;
         }
         report_text(a, p.name);

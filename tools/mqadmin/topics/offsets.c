@@ -43,7 +43,7 @@ static void report_queues(struct admin *a, const struct plan *p, bool names_topi
     report_bool(a, plan_warns(p, "clientsOnline"));
 }
 
-/* Writes the old offsets of the topic of `first` as setOffsets takes them. Returns the next topic's first step. */
+/* Writes the old offsets of the topic of `first` as --offsets takes them. Returns the next topic's first step. */
 static const struct step *list_old_offsets(struct bld *list, const struct plan *p, const struct step *first)
 {
     const char *broker = "";
@@ -67,8 +67,9 @@ static void note_undo(struct admin *a, const struct step *first, const struct st
     bool skips = false;
     for (const struct step *s = first; s < end; s++)
         skips |= s->repeated > 0 || (value_number(s->before) < 0 && value_number(s->after) >= 0);
-    report_note(a, "To undo: mqadmin setOffsets -n '%s' -g '%s' -t '%s' -o '%.*s'%s\n", a->namesrv_text,
-                first->group, first->topic, (int)list.len, list.p, skips ? " --discard" : "");
+    report_note(a, "To undo: mqadmin group reset %s'%s' --topic '%s' --offsets '%.*s' -n '%s'%s\n",
+                first->group[0] == '-' ? "--group " : "", first->group, first->topic, (int)list.len, list.p,
+                a->namesrv_text, skips ? " --discard" : "");
 }
 
 static void report_move(struct admin *a, const struct plan *p)
@@ -194,12 +195,23 @@ static const struct admin_verb clone_verb = {
      {'o', "offline", OPT_UNUSED, NO_EFFECT "both groups may be online or not"},
      SKIP_DISCARD_OPTION}};
 
-static int set_offsets(struct admin *a, struct err *err)
+static int set_and_report(struct admin *a, char list_letter,
+                          void (*report)(struct admin *a, const struct plan *p), struct err *err)
 {
     struct admin_out args;
     begin_move(a, &args, 'g');
-    planning_put(a, &args, "offsets", 'o');
-    return planning_run(a, preview_set_offsets, &args, report_move, err);
+    planning_put(a, &args, "offsets", list_letter);
+    return planning_run(a, preview_set_offsets, &args, report, err);
+}
+
+int offsets_set_listed(struct admin *a, char list_letter, struct err *err)
+{
+    return set_and_report(a, list_letter, report_moved_topics, err);
+}
+
+static int set_offsets(struct admin *a, struct err *err)
+{
+    return set_and_report(a, 'o', report_move, err);
 }
 
 static const struct admin_verb set_offsets_verb = {
@@ -209,8 +221,7 @@ static const struct admin_verb set_offsets_verb = {
     MOVES,
     {GROUP_OPTION,
      TOPIC_OPTION,
-     {'o', "offsets", OPT_REQUIRED | LIST_SEMICOLONS,
-      "broker-a:0=17,1=4;broker-b:0=9 with queues ascending; -1 is no offset"},
+     {'o', "offsets", OPT_REQUIRED | LIST_SEMICOLONS, OFFSETS_MEANING},
      SKIP_DISCARD_OPTION}};
 
 /* ---- getConsumerStatus ---- */

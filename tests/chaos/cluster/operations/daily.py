@@ -95,3 +95,36 @@ class UserDeny(access.DenyTopic):
 
 class UserRevoke(access.DeleteRules):
     command, suits_old_release = "mqadmin userRevoke {user} --all", False
+
+
+class RoleAllow(access.SetRoleRule):
+    command = "mqadmin roleAllow staff --resources {resources} --actions Pub,Sub"
+
+    def is_possible(self, state):
+        return super().is_possible(state) and self.decision == "Allow"
+
+
+class RoleDeny(access.SetRoleRule):
+    command = "mqadmin roleDeny staff --resources {resources} --actions Pub,Sub"
+
+    def is_possible(self, state):
+        return super().is_possible(state) and self.decision == "Deny"
+
+
+class RoleRevoke(access.DeleteRole):
+    command = "mqadmin roleRevoke staff --all"
+
+
+class RoleDelete(access.DeleteRole):
+    command = "mqadmin roleDelete staff"
+
+
+class QuotaSet(access.SetQuota):
+    command = "mqadmin quotaSet Topic:{topic} --messagesPerSecond {rate}"
+
+    def is_possible(self, state):
+        return super().is_possible(state) and self.on == "all"
+
+
+class QuotaDelete(access.DeleteQuota):
+    command = "mqadmin quotaDelete Topic:{topic}"

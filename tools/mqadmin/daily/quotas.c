@@ -1,4 +1,4 @@
-/* quotas.c - updateQuota, deleteQuota and listQuota. */
+/* quotas.c - quota list, set and delete, and the same under their long names. */
 #include "admin/plans/quotas.h"
 
 #include <stdlib.h>
@@ -7,9 +7,14 @@
 #include "common/model/model.h"
 #include "common/protocol/quota.h"
 #include "tools/mqadmin/cli/each.h"
-#include "tools/mqadmin/cli/planning.h"
+#include "tools/mqadmin/daily/objects.h"
 
 #define SUBJECT_OPTION {'s', "subject", OPT_REQUIRED, "Topic:NAME or User:NAME"}
+#define SUBJECT_NAME   {'s', "subject", OPT_NAME, "Topic:NAME or User:NAME"}
+#define LIMIT_OPTIONS                                                                   \
+    {'m', "messagesPerSecond", OPT_VALUE, "sent to each broker group"},                 \
+        {'y', "bytesPerSecond", OPT_VALUE, "sent to each broker group; 10m is 10 MiB"}, \
+        {'o', "connections", OPT_VALUE, "of a user to each replica"}
 #define QUOTA_COLUMNS                                                                                   \
     {"#Subject", "subject", -32}, {"#Broker", "broker", -20}, {"#Messages/s", "messagesPerSecond", 11}, \
         {"#Bytes/s", "bytesPerSecond", 13}, {"#Connections", "connections", 12}
@@ -49,16 +54,11 @@ static int update_quota(struct admin *a, struct err *err)
     return planning_run(a, preview_set_quota, &args, report_steps, err);
 }
 
-static const struct admin_verb update_quota_verb = {
-    "updateQuota",
-    "Set limits of a topic or user; 0 removes a limit",
-    update_quota,
-    PLANNING_FLAGS | VERB_OF_CLUSTER | VERB_SHARES,
-    {SUBJECT_OPTION,
-     {'m', "messagesPerSecond", OPT_VALUE, "sent to each broker group"},
-     {'y', "bytesPerSecond", OPT_VALUE, "sent to each broker group; 10m is 10 MiB"},
-     {'o', "connections", OPT_VALUE, "of a user to each replica"},
-     BROKER_OPTIONS}};
+static const struct admin_verb update_quota_verb = {"updateQuota",
+                                                    "Set limits of a topic or user; 0 removes a limit",
+                                                    update_quota,
+                                                    PLANNING_FLAGS | VERB_OF_CLUSTER | VERB_SHARES,
+                                                    {SUBJECT_OPTION, LIMIT_OPTIONS, BROKER_OPTIONS}};
 
 static int delete_quota(struct admin *a, struct err *err)
 {
@@ -112,3 +112,26 @@ static const struct admin_verb list_quota_verb = {
 
 const struct admin_subject quota_verbs = {"Quotas",
                                           {&update_quota_verb, &delete_quota_verb, &list_quota_verb}};
+
+/* ---- the short commands ---- */
+
+static const struct admin_verb list_verb = {
+    "quotaList",
+    "List quotas, with each leader's connections and refused sends",
+    list_quotas,
+    OBJECT_READS | VERB_OF_CLUSTER,
+    {{'s', "subject", OPT_VALUE | STANDS_ALONE, "this one only"}, ONE_CLUSTER_OPTION}};
+
+static const struct admin_verb set_verb = {"quotaSet",
+                                           "Set the named limits of a topic or user; 0 removes a limit",
+                                           update_quota,
+                                           OBJECT_CHANGES | VERB_OF_CLUSTER,
+                                           {SUBJECT_NAME, LIMIT_OPTIONS, ONE_CLUSTER_OPTION}};
+
+static const struct admin_verb delete_verb = {"quotaDelete",
+                                              "Remove all limits of a topic or user",
+                                              delete_quota,
+                                              OBJECT_CHANGES | VERB_OF_CLUSTER,
+                                              {SUBJECT_NAME, ONE_CLUSTER_OPTION}};
+
+const struct admin_subject daily_quota_verbs = {"Quotas by name", {&list_verb, &set_verb, &delete_verb}};
