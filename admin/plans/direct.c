@@ -291,7 +291,7 @@ int preview_direct_topic_list(struct plan *p, struct err *err)
     struct step *s = p->steps;
     for (const struct json *entry = json_first(p->args, "list"); entry && rc == 0; entry = entry->next, s++) {
         if (count_static_queues(p, s) > 0)
-            return err_set(err, ERR_INVALID, "%s is static: change it with updateTopic", s->topic);
+            return err_set(err, ERR_INVALID, "%s is static: change it with topic alter", s->topic);
         rc = change_topic(p, s, entry, (struct str){0}, 0, err);
         s->is_before_unknown &= has_after(s); /* A step that is left out must not be taken for a deletion. */
     }

@@ -175,7 +175,7 @@ static int check_policy(const struct moves *m, const struct moved_topic *t, uint
         model_row_effects(model_row(ROW_RESERVE_TIME), static_layout_config(&t->layout, source), config))
         return err_set(
             err, ERR_INVALID,
-            "topic %s has a shorter reserve.time on broker group %s, or none: set it with updateTopic",
+            "topic %s has a shorter reserve.time on broker group %s, or none: set it with topic alter",
             t->name, name);
     return 0;
 }

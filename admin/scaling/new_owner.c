@@ -232,7 +232,7 @@ static int check_order(struct new_owner *n, const struct inventory *at, const st
     return err_set(
         err, ERR_INVALID,
         "consumer group %.*s is orderly on %s, and would not be on %s: make its consumeMessageOrderly "
-        "the same on all broker groups, with updateSubGroup",
+        "the same on all broker groups, with group alter --orderly",
         (int)group->key.len, group->key.p, at->group->name, n->target->group->name);
 }
 

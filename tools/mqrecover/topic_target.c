@@ -49,7 +49,7 @@ static int compare(const struct topic_target *t, const struct route_broker *grou
     if (t->must_keep && reserve_kept_minutes_of(now) < reserve_kept_minutes_of(then))
         return err_set(
             err, ERR_INVALID,
-            "topic %s on %s would not keep the copies as long: set its reserve.time with updateTopic",
+            "topic %s on %s would not keep the copies as long: set its reserve.time with topic alter",
             t->name, group->name);
     return 0;
 }

@@ -359,7 +359,7 @@ static void send_one(struct send *s)
     if (half && !disk_space_takes_half(s->sending->disk_space)) {
         (void)send_refuse_full_topic(
             s, "service not available now: undecided transactions take an eighth of the broker's "
-               "disk. mqadmin txList shows the producers that have to decide them");
+               "disk. mqadmin tx list shows the producers that have to decide them");
         return;
     }
     apply_priority(s, &known, waits);

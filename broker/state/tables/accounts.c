@@ -175,8 +175,7 @@ static bool set_roles(struct state *s, struct account *user, char *const *names,
     for (size_t i = 0; i < count; i++) {
         const struct account_rec *role = find_named(s, SUBJECT_ROLE, str_of(names[i]));
         if (!role) {
-            refuse(s, RC_NO_PERMISSION, "role %.128s does not exist: createAcl -s Role:NAME makes one",
-                   names[i]);
+            refuse(s, RC_NO_PERMISSION, "role %.128s does not exist: mqadmin role allow makes one", names[i]);
             return false;
         }
         if (!has_role(user, &role->a))
@@ -248,7 +247,8 @@ static void apply_user_put(struct state *s, const struct entry *e, const Protobu
         return;
     if (old && cmd->mode == USER_CREATE) {
         if (!same_user(old, &user))
-            refuse(s, RC_NO_PERMISSION, "user %s exists already, and differs: see updateUser", cmd->name);
+            refuse(s, RC_NO_PERMISSION, "user %s exists already, and differs: see mqadmin user alter",
+                   cmd->name);
     } else if (!old || is_active_super(&user) || is_dispensable(s, old)) {
         accounts_put(s, &user);
     }
@@ -273,7 +273,7 @@ static bool copy_subject(struct state *s, const char *subject, struct account *c
     const struct account *old = state_account(s, str_of(subject));
     if (!old && !subject_is(str_of(subject), SUBJECT_ROLE)) {
         if (subject_is(str_of(subject), SUBJECT_USER))
-            refuse(s, RC_NO_PERMISSION, "%s does not exist: see createUser", subject);
+            refuse(s, RC_NO_PERMISSION, "%s does not exist: see mqadmin user create", subject);
         else
             refuse(s, RC_NO_PERMISSION, "a subject is User:NAME or Role:NAME, and a name has " NAME_RULE);
         return false;
@@ -340,7 +340,7 @@ static void drop_role(struct state *s, struct account_rec *role)
         const struct account *user = &rec_at(s, i)->a;
         if (has_role(user, &role->a)) {
             refuse(s, RC_NO_PERMISSION,
-                   "%s would go with its last rule, but user %s has it: see updateUser --roles",
+                   "%s would go with its last rule, but user %s has it: see mqadmin user alter --roles",
                    role->a.subject, account_name(user));
             return;
         }

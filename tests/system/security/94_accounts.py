@@ -174,7 +174,7 @@ def mistakes_change_nothing(root):
         refused = refusal(broker, code, body, subject="User:ann", username="ann", **fields)
         assert refused.code == NO_PERMISSION and named in refused.remark, refused
     assert (ask(broker, LIST_ACL), ask(broker, LIST_USER)) == before
-    assert "createUser" in refusal(broker, 50).remark
+    assert "user create" in refusal(broker, 50).remark
 
 
 # ---- a closed group ----

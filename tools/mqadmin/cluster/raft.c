@@ -297,7 +297,7 @@ static const struct admin_verb elect_master_verb = {
     "The same as transferLeader, with RocketMQ's options",
     elect_master,
     VERB_CHANGES | VERB_NAMESRV,
-    {{'b', "brokerId", OPT_REQUIRED, "the new leader as in clusterList: 1 for n0, 2 for n1, ..."},
+    {{'b', "brokerId", OPT_REQUIRED, "the new leader as in cluster list: 1 for n0, 2 for n1, ..."},
      {'g', "brokerName", OPT_REQUIRED, "name of the group; also -bn"},
      {'c', "clusterName", OPT_VALUE, "its cluster"},
      CONTROLLER_OPTION}};

@@ -118,7 +118,7 @@ static int check_user(const struct comparison *c, const struct step *s, const st
          !value_member_is(s->after, "userStatus", "enable")))
         return err_set(
             err, ERR_INVALID,
-            "this would revoke the key that runs the command: use updateUser, or another Super user's key");
+            "this would revoke the key that runs the command: use user alter, or another Super user's key");
     return check_roles(c->plan, s, err);
 }
 

@@ -400,7 +400,7 @@ static void begin(void *reader)
     list_queues(r);
     r->has_begun = true;
     if (r->count == 0)
-        end_reading(r, ERR_NOT_FOUND, "the topic has no such queue that can be read; see topicRoute");
+        end_reading(r, ERR_NOT_FOUND, "the topic has no such queue that can be read; see topic route");
     on_tick(r);
 }
 

@@ -40,7 +40,7 @@ static const struct {
     {"backlog", "$N messages of $T on $B that group $G has not consumed"},
     {"reader", "$N messages of $T on $B that a reader of group $G has not read (see listReaders)"},
     {"timers", "$N timers and retries on $B"},
-    {"transactions", "$N open transactions on $B (see txList)"},
+    {"transactions", "$N open transactions on $B (see tx list)"},
     {"lightQueues", "$N light queues or lite topics on $B that are not consumed"},
     {"outbox", "$N messages that $B has yet to forward to the new owners of their queues"},
     {"topicTimers", "$N timers of $T on $B"},
@@ -50,7 +50,8 @@ static const struct {
     {"unread", "$N messages of $T on $B that no group reads, and that vanish with --discard"},
     {"unreadLight",
      "$N light queues or lite topics on $B that no group reads, and that vanish with --discard"},
-    {"deadLetters", "$N dead letters in $T on $B, which vanish with --discard (see dlqResend and dlqExport)"},
+    {"deadLetters",
+     "$N dead letters in $T on $B, which vanish with --discard (see dlq resend and dlq export)"},
     {"kept", "$N messages of $T on $B that its policy keeps, and that vanish with --discard (mqrecover "
              "restore-topic --carry copies them)"},
     {"lostQueues", "$N queues of $T go on at another group, without the messages that $B had"},
