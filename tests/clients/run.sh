@@ -28,7 +28,7 @@
 #                    KILL_ALL_CMD and START_ALL_CMD, too, which kill all brokers and nameservers, and start them again
 #   CLOSED_NAMESRV_ADDR  of a cluster that wants TLS and keys. When not set the suite closed is left out and said so. That
 #                    needs CLOSED_TLS_FILE, a client's tls.properties; CLOSED_SPOOL_ADDR, an mqspool in front of it;
-#                    CLOSED_PLAIN_NAMESRV_ADDR, a cluster that wants only keys; PUBLISHER_SECRET and SUBSCRIBER_SECRET
+#                    CLOSED_PLAIN_NAMESRV_ADDR, a cluster that wants only keys; PUBLISHER_SECRET, SUBSCRIBER_SECRET and SHOP_SECRET
 #   REPLY_PEER_CMD   libledgermq as one side of request-reply. When not set RequestReplyWithC is left out and said so
 #   SIDE_CLUSTER_CMD starts, disturbs and stops further clusters, as tests/system/lib/side-cluster.sh does. When not set the
 #                    suites quorum, absent, production and spring are left out and said so
@@ -69,7 +69,7 @@ readonly java_broker_jobs=(SyncAsyncOnewaySend ConcurrentPushClustering clusterL
 readonly -A setting_of=([LeaderKill]=KILL_LEADER_CMD [Transactions]=KILL_LEADER_CMD [Delays]=DELAY_LEVELS
     [NoNameserver]=SPARE_CLUSTER_CMD [FollowerReads]=FAR_BEHIND_BYTES [Trace]=LEDGERMQ_BIN [Frozen]=LEDGERMQ_BIN [Widening]=LEDGERMQ_BIN [AllVerbs]=LEDGERMQ_BIN
     [FirstProgram]=LEDGERMQ_BIN [RequestReplyWithC]=REPLY_PEER_CMD [RequestReplyReplicas]=EXPECT_BROKERS
-    [AbsentMember]=LEDGERMQ_BIN)
+    [AbsentMember]=LEDGERMQ_BIN [Secured]=CLOSED_NAMESRV_ADDR)
 # The same for a suite.
 readonly -A setting_of_suite=([interop]=JAVA_PORT [spool]=SPOOL_ADDR [closed]=CLOSED_NAMESRV_ADDR [absent]=SIDE_CLUSTER_CMD
     [quorum]=SIDE_CLUSTER_CMD [production]=SIDE_CLUSTER_CMD [spring]=SIDE_CLUSTER_CMD [tutorial]=LEDGERMQ_BIN)
@@ -205,6 +205,27 @@ first_program_job() { # suite, log directory
     fi
 }
 
+# Runs a Spring application with the settings of its page and the JVM's options of the page on security.
+secured_spring() ( # directory for the application
+    local page=$here/../../docs/clients/spring.md listener options
+    cd "$1" && ln -s "$(dirname "$CLOSED_TLS_FILE")" client-shop || return
+    NAMESRV_ADDR=$CLOSED_NAMESRV_ADDR page_block spring.md properties "" >application.properties
+    sed -n 's/^- The producer needs `\(.*\)`\.$/\1/p' "$page" >>application.properties
+    listener=$(sed -n 's/^- Each listener needs `\(.*\)` in.*/\1/p' "$page")
+    grep -F ", $listener)" "$here/spring/src/main/java/clients/secured/Secured.java" || return
+    read -ra options < <(grep -o -- '-Dtls.enable=true [^`]*' "$here/../../docs/security/README.md")
+    timeout -k 5 "$suite_limit_s" java -Xmx256m "${light_jvm[@]}" "${options[@]}" "-Duser.home=$B/home" \
+        "-Dwait.seconds=$(guard 60)" -cp "$B/spring/classes:$B/spring/lib/*" clients.secured.Secured
+)
+
+secured_spring_job() { # log directory
+    if secured_spring "$1" >"$1/Secured.log" 2>&1; then
+        echo "PASS closed-spring Secured sends and receives with the manual's settings for TLS and keys"
+    else
+        echo "FAIL closed-spring Secured does not send or receive with the manual's settings"
+    fi
+}
+
 tutorial_job() { # log directory
     local apart=(unshare --net)
     ((EUID == 0)) || apart+=(--map-root-user)
@@ -221,6 +242,7 @@ run_jobs() { # suite, log directory, jobs: runs them; the runner's lines come ou
     shift 2
     case $suite in
     tutorial) tutorial_job "$logs" ;;
+    closed-spring) secured_spring_job "$logs" ;;
     manual-*) first_program_job "$suite" "$logs" ;;
     java49 | mqadmin49 | *-java49) java_run java49 "$suite" "$logs" "$@" ;;
     java5 | mqadmin5 | *-java5 | interop-*) java_run java5 "$suite" "$logs" "$@" ;;
@@ -395,7 +417,10 @@ run_named() { # suite
     quorum) run_quorum ;;
     absent) on_side_cluster 3 groups run_suite absent-go AbsentMember ;;
     production) on_side_cluster 3 production run_production ;;
-    spring) on_side_cluster 0 start run_suite spring "${spring_jobs[@]}" ;;
+    spring)
+        on_side_cluster 0 start run_suite spring "${spring_jobs[@]}"
+        run_suite closed-spring Secured
+        ;;
     esac
 }
 

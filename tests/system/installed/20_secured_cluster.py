@@ -13,7 +13,7 @@ import shipped
 from brokers import run, until
 from chaos_machines import HOSTS, Net, own_network
 from hosts import NAMES, UID, Hosts
-from manual import expect_lines, steps_of
+from manual import expect_lines, section, steps_of
 
 PACKAGE_INSTALLATIONS = 4  # The three servers and the administrator's machine need one command each.
 INSTALL = "tar -cC prod/machines/mq-a.test . | ssh mq-a.test mqinit install - --no-start"
@@ -209,6 +209,18 @@ def edited_settings(root):
     refused(hosts, "mqinit add-replica prod RaftNode01 b", "lacks the line brokerName")
 
 
+def changed_settings_reach_new_machines(root):
+    """A setting that is added in the two places of the manual is on a replaced machine, and on an added one."""
+    hosts = Hosts(root, NET)
+    hosts.type("mqinit cluster prod mq-a.test")
+    for_new, machines = re.findall(r"`(prod/[^`]*)`", section(shipped.page("operate/install.md"), "Change settings"))
+    hosts.type(f"echo fileReservedTime=96 | tee -a {for_new} {machines}/*/RaftNode00.conf")
+    hosts.type("mqinit add-replica prod RaftNode00 mq-b.test")
+    for host in NAMES[:2]:
+        hosts.type(INSTALL.replace("mq-a.test", host))
+        assert "\nfileReservedTime=96\n" in hosts.type(f"ssh {host} mqbroker -c /etc/ledgermq/RaftNode00.conf -p"), host
+
+
 def machine_with_a_past(root):
     hosts = Hosts(root, NET)
     hosts.type("mqinit cluster prod mq-a.test fd91::2 '[fd91::3]' --balancer lb.test:65535")
@@ -239,6 +251,6 @@ if not os.environ.get("IN_OWN_NETWORK"):
 os.umask(0o022)
 NET = Net()
 NET.add()
-TESTS = (bad_input, edited_settings, machine_with_a_past, installation_page, several_groups_by_name,
-         groups_that_start_apart_have_one_admin, the_profile_works_without_a_leader)
+TESTS = (bad_input, edited_settings, changed_settings_reach_new_machines, machine_with_a_past, installation_page,
+         several_groups_by_name, groups_that_start_apart_have_one_admin, the_profile_works_without_a_leader)
 sys.exit(run([(test.__name__, test) for test in TESTS]))

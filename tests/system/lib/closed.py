@@ -142,12 +142,15 @@ def run_beside_clusters(root, command):
         permissive.add_topics(name, f"%RETRY%{name}")
         permissive.set_quota(f"User:{name}", bytesPerSecond=1, connections=1)
     enforcing.add_user("spool", {"Topic:closed-*": "Pub Sub", "Group:closed-*": "Sub"})
+    enforcing.add_user("shop", {"Topic:closed-spring": "Pub Sub", "Group:closed-spring": "Sub"})
+    enforcing.add_topics("closed-spring", "%RETRY%closed-spring")
     told = {
         "CLOSED_NAMESRV_ADDR": enforcing.namesrv.address,
         "CLOSED_PLAIN_NAMESRV_ADDR": permissive.namesrv.address,
         "CLOSED_SPOOL_ADDR": enforcing.mqspool("spool", spoolAfterMs=20000).start().address,
         "CLOSED_TLS_FILE": enforcing.tls_file,
         "PUBLISHER_SECRET": enforcing.keys["publisher"][1],
+        "SHOP_SECRET": enforcing.keys["shop"][1],
         "SUBSCRIBER_SECRET": enforcing.keys["subscriber"][1],
     }
     return subprocess.run(command, env=os.environ | told).returncode
