@@ -28,6 +28,8 @@ static const struct synonym {
                 {"clusterList", "brokers"},
                 {"groupReset", "seek rewind reset"},
                 {"userAllow", "grant acl"},
+                {"roleAllow", "roleCreate roleAlter"},
+                {"quotaSet", "quotaCreate quotaAlter"},
                 {"profileList", "context"},
                 {"list", "ls"},
                 {"describe", "info show get"},
@@ -177,7 +179,7 @@ const struct admin_verb *lookup_guess(const struct admin_subject *const *subject
     struct guess best = {.distance = UINT32_MAX};
     char joined[LOOKUP_NAME_SIZE];
     if (second)
-        improve(&best, subjects, name_of_action(first, second, joined));
+        improve(&best, subjects, translate(name_of_action(first, second, joined)));
     if (!lookup_noun(first))
         improve(&best, subjects, first);
     else if (second) /* as in `topic consume` */

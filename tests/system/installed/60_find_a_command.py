@@ -67,6 +67,7 @@ def near_misses_get_a_suggestion(root):
     for typed, meant in (("createTopic T", '"topic create"'), ("listTopics", '"topic list"'), ("lag", '"group lag"'),
                          ("topic rm T", '"topic delete"'), ("describe group G", '"group describe"'), ("doktor", '"doctor"'),
                          ("groups list", '"group list"'), ("topic ls", '"topic list"'),
+                         ("role create R", '"role allow"'), ("quota update Topic:T", '"quota set"'),
                          ("topic create T --retension 1d", "--retention"),
                          ("updateTopic --cluster=C", "--clusterName")):
         assert f"did you mean {meant}?" in user.admin(typed, 2), typed

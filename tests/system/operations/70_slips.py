@@ -47,7 +47,7 @@ def the_hints_of_produce_lead_to_the_remedy(root):
     assert shell("""echo '{"bodyBase64":"'$(base64 -w0 picture)'"}' | mqadmin produce T --json""").returncode == 0
     assert base64.urlsafe_b64encode(picture).decode().rstrip("=") in shell("mqadmin tail T -e --json").stdout
     told = shell("""echo '{"id":1,"item":"lamp"}' | mqadmin produce T --json""").stderr
-    assert '"id" is unknown' in told and "without --json" in told
+    assert r'\"id\" is unknown' in told and "without --json" in told
     for command in "produce T --json", "importMessages -t T -f -":
         assert "body must be a string" in shell(f"""echo '{{"body":{{"id":1}}}}' | mqadmin {command}""").stderr
 
