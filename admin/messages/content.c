@@ -24,7 +24,6 @@ struct scratch {
 struct content {
     char *field;            /* It holds `path` and `value`, and is NULL if no field is asked for. */
     struct str path, value; /* The path has no leading "$." */
-    struct str name;        /* It is the last name in the path. */
     struct str needle;      /* It is the text, or else the field's value, in lower case. It is owned. */
     bool has_text, is_needle_ascii, is_field_ascii;
     struct sql *sql;
@@ -226,13 +225,56 @@ static bool lacks_value(struct str json, struct str value)
     return false;
 }
 
-/* Returns true if the body looks like JSON and has the field's name, but not its value. That saves parsing it. */
+static const char *skip_space(const char *at, const char *end)
+{
+    while (at < end && isspace((unsigned char)*at))
+        at++;
+    return at;
+}
+
+/* `at` is the brace of an object without escapes. Returns where the value of its member begins, or NULL. */
+static const char *find_member(const char *at, const char *end, struct str name)
+{
+    for (size_t depth = 0; at < end; at++) {
+        if (*at == '{' || *at == '[') {
+            depth++;
+        } else if ((*at == '}' || *at == ']') && --depth == 0) {
+            return NULL;
+        } else if (*at == '"') {
+            const char *first = at + 1;
+            at = memchr(first, '"', (size_t)(end - first));
+            if (!at)
+                return NULL;
+            const char *colon = skip_space(at + 1, end);
+            if (depth == 1 && colon < end && *colon == ':' &&
+                str_eq((struct str){first, (size_t)(at - first)}, name))
+                return skip_space(colon + 1, end);
+        }
+    }
+    return NULL;
+}
+
+/* Follows a path through objects and the first elements of arrays. False leaves open whether the field is there. */
+static bool surely_has_field(struct str json, struct str path)
+{
+    const char *at = json.p, *end = json.p + json.len;
+    if (has_byte(path, '['))
+        return false;
+    for (path = skip(path, str_starts(path, ".")); at && path.len > 0;) {
+        while (at < end && *at == '[')
+            at = skip_space(at + 1, end);
+        at = at < end && *at == '{' ? find_member(at, end, str_cut(&path, '.')) : NULL;
+    }
+    return at;
+}
+
+/* Returns true if the body looks like JSON and has the field, but not its value. That saves parsing it. */
 static bool is_ruled_out(const struct content *c, struct str body)
 {
     struct str json = str_trim(body);
     return json.len >= 2 && strchr("{[", json.p[0]) && strchr("}]", json.p[json.len - 1]) &&
            c->value.len > 0 && !has_byte(json, '\\') && lacks_value(json, trim_fraction(c->value)) &&
-           memmem(json.p, json.len, c->name.p, c->name.len);
+           surely_has_field(json, c->path);
 }
 
 static enum content_verdict match_field(struct content *c, struct str body)
@@ -358,10 +400,6 @@ static int compile_field(struct content *c, const char *typed, struct err *err)
     if (!has_byte(text, '=') || !is_path(c->path))
         return err_set(err, ERR_INVALID, "the field \"%.80s\" is not PATH=VALUE, " FIELD_EXAMPLE, typed);
     c->value = unquote(str_trim(str_starts(rest, "=") ? skip(rest, 1) : rest));
-    for (struct str names = c->path; names.len > 0;)
-        c->name = str_cut(&names, '.');
-    struct str indexes = c->name;
-    c->name = str_cut(&indexes, '[');
     c->is_field_ascii = is_ascii(text);
     set_needle(c, c->value);
     return 0;

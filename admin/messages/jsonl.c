@@ -73,6 +73,20 @@ struct str stored_first_topic(const struct stored *m)
     return topic.p ? topic : STR("");
 }
 
+bool topic_is_for_waiting(struct str topic)
+{
+    return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES) ||
+           str_is(topic, TOPIC_GIVEN_UP);
+}
+
+struct str stored_named_topic(const struct stored *m)
+{
+    struct stored due = *m;
+    if (topic_is_for_waiting(m->topic))
+        due.topic = message_property(m->properties, PROP_REAL_TOPIC);
+    return stored_first_topic(&due);
+}
+
 /* ---- writing ---- */
 
 void jsonl_begin(struct jw *w)
@@ -105,9 +119,8 @@ void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m)
 
 void jsonl_put_base64(struct jw *w, const char *key, struct str bytes)
 {
-    char name[64], *text = mem_new(BASE64_CHARS(bytes.len) + 1, 1);
+    char name[64], *text = base64_standard(bytes.p, bytes.len);
     snprintf(name, sizeof name, "%sBase64", key);
-    base64_write(bytes.p, bytes.len, text);
     jw_put_cstr(w, name, text);
     free(text);
 }
@@ -162,7 +175,7 @@ void jsonl_write(struct jw *w, const char *broker, const struct stored *m, struc
 
 /* ---- reading ---- */
 
-/* We write base64url. The standard alphabet of `base64` and most libraries is read too, also in several lines. */
+/* Both alphabets are read, since files of earlier releases have base64url. So are several lines. */
 static int read_base64(const struct json *member, struct buf **owned, struct str *out, struct err *err)
 {
     struct str given = json_str(member);

@@ -27,6 +27,10 @@ struct str stored_id(const struct stored *m, char offset_id[OFFSET_ID_MAX + 1]);
 void stored_host(const uint8_t *ip, uint32_t ip_len, uint32_t port, char text[HOST_TEXT_MAX]);
 /* Its topic; of a retry or dead letter, the one to which it was sent first, which is empty if it does not say. */
 struct str stored_first_topic(const struct stored *m);
+/* Returns true for the topics in which messages wait for their time or their transaction. */
+bool topic_is_for_waiting(struct str topic);
+/* Like stored_first_topic, but it looks through those topics too: the result is the topic that the sender named. */
+struct str stored_named_topic(const struct stored *m);
 
 /* Members of an object: ids, place, times. */
 void jsonl_put_head(struct jw *w, const char *broker, const struct stored *m);

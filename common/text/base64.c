@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "common/base/mem.h"
+
 static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 void base64_write(const void *data, size_t len, char *out)
@@ -17,6 +19,17 @@ void base64_write(const void *data, size_t len, char *out)
     if (count > 0)
         *out++ = letters[bits << (6 - count) & 63];
     *out = '\0';
+}
+
+char *base64_standard(const void *data, size_t len)
+{
+    size_t chars = BASE64_CHARS(len), padded = (len + 2) / 3 * 4;
+    char *text = mem_new(padded + 1, 1);
+    base64_write(data, len, text);
+    for (char *at = text; (at = strpbrk(at, "-_"));)
+        *at = *at == '-' ? '+' : '/';
+    memset(text + chars, '=', padded - chars);
+    return text;
 }
 
 int64_t base64_read(struct str text, void *out, size_t size)

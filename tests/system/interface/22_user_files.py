@@ -119,7 +119,7 @@ def lists_and_messages(root):
     assert take("importMessages", "\n  \n".join(map(json.dumps, lines)), "-t", "A") == "2 messages imported\n"
     admin("exportMessages", "-t", "A", "-o", str(file))
     first, second = map(json.loads, file.read_bytes().splitlines())
-    assert first["properties"]["b"] == "true" and second["bodyBase64"] == "-_8AAQ"
+    assert first["properties"]["b"] == "true" and second["bodyBase64"] == "+/8AAQ=="
     by_id = ["queryMsgById", "-i", first["offsetMsgId"], "-f", "UTF-8"]
     for command in ["consumeMessage", "-t", "A"], ["printMsg", "-t", "A"], by_id:
         for shown in admin(*command), admin(*command, "--json"):

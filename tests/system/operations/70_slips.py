@@ -45,7 +45,7 @@ def the_hints_of_produce_lead_to_the_remedy(root):
     assert "--whole the file as one message" in shell("mqadmin produce T -f picture").stderr
     assert "1 message acknowledged" in shell("mqadmin produce Pictures -f picture --whole").stderr
     assert shell("""echo '{"bodyBase64":"'$(base64 -w0 picture)'"}' | mqadmin produce T --json""").returncode == 0
-    assert base64.urlsafe_b64encode(picture).decode().rstrip("=") in shell("mqadmin tail T -e --json").stdout
+    assert base64.b64encode(picture).decode() in shell("mqadmin tail T -e --json").stdout
     told = shell("""echo '{"id":1,"item":"lamp"}' | mqadmin produce T --json""").stderr
     assert r'\"id\" is unknown' in told and "without --json" in told
     for command in "produce T --json", "importMessages -t T -f -":

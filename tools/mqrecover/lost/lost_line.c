@@ -10,8 +10,7 @@
 
 static void put_base64(struct jw *w, const char *key, struct str bytes)
 {
-    char *text = mem_new(BASE64_CHARS(bytes.len) + 1, 1);
-    base64_write(bytes.p, bytes.len, text);
+    char *text = base64_standard(bytes.p, bytes.len);
     jw_put_cstr(w, key, text);
     free(text);
 }
