@@ -10,14 +10,13 @@
 
 #include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
-#include "admin/share.h"
 #include "common/base/clock.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 
-#define CURSOR_MAX_BYTES  (1u << 20)
-#define HITS_ASKED        100u
-#define ROCKETMQ_HITS_MAX 64u /* whatever is asked */
+#define CURSOR_MAX_BYTES   (1u << 20)
+#define HITS_ASKED         100u
+#define ROCKETMQ_HITS_MAX  64u /* whatever is asked */
 
 /* ---- the rows of a page ---- */
 
@@ -304,9 +303,20 @@ static void ask_index(struct browse *b, const struct route_broker *group, struct
     search_release(&s);
 }
 
-/* False: the page has ended, and the next one begins `at`. */
+static bool has_ended(const struct browse *b)
+{
+    return is_full(b) || (b->scanned + b->covered > 0 && !has_budget(b, b->scanned + b->covered));
+}
+
+/* False: the page has ended, and the next one begins `at`. A topic is covered by the page that begins to search it. */
 static bool search_topic(struct browse *b, const struct route *groups, struct place *at)
 {
+    if (!at->broker[0]) {
+        if (has_ended(b))
+            return false;
+        b->covered++;
+    }
+    bool may_end = at->broker[0];
     for (const struct route_broker *g = groups->brokers; g < groups->brokers + groups->broker_count; g++) {
         int order = strcmp(g->name, at->broker);
         if (order < 0 || missing_has(&b->missing, g->name) ||
@@ -316,8 +326,9 @@ static bool search_topic(struct browse *b, const struct route *groups, struct pl
             at->before = INT64_MAX;
         memcpy(at->broker, g->name, sizeof at->broker);
         while (at->before > 0) {
-            if (is_full(b) || (b->scanned + b->covered > 0 && !has_budget(b, b->scanned + b->covered)))
+            if (may_end && has_ended(b))
                 return false;
+            may_end = true;
             ask_index(b, g, at);
         }
     }
@@ -337,15 +348,14 @@ static void search_topics(struct browse *b, const struct route *groups, char *co
             struct bld text = bld_of(CURSOR_MAX_BYTES);
             bld_fmt(&text, "%" PRId64 ":%s:%s", at.before, at.broker, at.topic);
             b->next = bld_take(&text);
-            b->left = count - i;
+            b->left = count - i - (at.broker[0] != '\0');
             return;
         }
-        b->covered++;
     }
 }
 
-/* Sorted. Trace records have the keys of the messages they tell of, and would only be in the way. */
-static int list_topics(const struct browse *b, struct share_names *topics, struct err *err)
+/* Trace records have the keys of the messages they tell of, and would only be in the way. */
+int browse_list_topics(const struct browse *b, struct share_names *topics, struct err *err)
 {
     struct remoting_out request = request_of(GET_ALL_TOPIC_LIST_FROM_NAMESERVER);
     struct json_doc *doc = NULL;
@@ -372,7 +382,7 @@ int browse_index(struct browse *b, struct err *err)
     struct share_names topics = {0};
     int rc = b->filter.topic ? site_route(b->site, b->filter.topic, &groups, err)
                              : site_brokers(b->site, &groups, err);
-    rc = rc != 0 ? rc : list_topics(b, &topics, err);
+    rc = rc != 0 ? rc : browse_list_topics(b, &topics, err);
     b->begun_ms = clock_mono_ms();
     if (rc == 0)
         search_topics(b, groups, topics.at, topics.count, at);
@@ -392,7 +402,7 @@ int browse_offset_id(struct browse *b, const char *id, struct err *err)
     struct found found;
     rc = find_in_cluster(b->site, groups, id, &found, err);
     if (rc == 0 && (!b->filter.topic || str_is(found.m.topic, b->filter.topic) ||
-                    str_is(stored_first_topic(&found.m), b->filter.topic)))
+                    str_is(stored_named_topic(&found.m), b->filter.topic)))
         add_row(b, (struct browse_row){0}, found.broker->name, &found.m);
     else if (rc != 0 && rc != ERR_NOT_FOUND)
         missing_add(&b->missing, found.broker->name, err);

@@ -8,6 +8,7 @@
 #define CLIENT_ADMIN_BROWSE_H
 
 #include "admin/messages/scan.h"
+#include "admin/share.h"
 
 #define BROWSE_ROWS_MAX       500u
 #define BROWSE_ROWS_MAX_BYTES (2u << 20)  /* of a page; its last row may go beyond */
@@ -57,6 +58,8 @@ int browse_open(struct browse *b, struct scan *s, struct err *err) MUSTCHECK;
 void browse_next_page(struct browse *b, struct scan *s);
 /* Look up filter.key in the brokers' indexes, topic by topic when the filter names none. */
 int browse_index(struct browse *b, struct err *err) MUSTCHECK;
+/* Lists the filter's topic, or else all that a search covers, in order. Call share_names_clear in any case. */
+int browse_list_topics(const struct browse *b, struct share_names *topics, struct err *err) MUSTCHECK;
 /* The one message with this offset id. Finding none is no error. */
 int browse_offset_id(struct browse *b, const char *id, struct err *err) MUSTCHECK;
 /* Frees the page. The first part of `b` stays, so that it can take another page. */

@@ -17,7 +17,7 @@ static int parse_id(const char *id, char address[64], uint64_t *position, struct
     return err_set(err, ERR_INVALID,
                    "\"%s\" is no offset message id (32 or 56 hex digits, address and place; "
                    "sendMessage's #OffsetMsgId): "
-                   "#MsgId is made by the sender, and queryMsgById finds it with -t (topic)",
+                   "#MsgId is made by the sender, and message find TOPIC --id finds it",
                    id);
 }
 

@@ -1,7 +1,7 @@
 /*
  * inquiry.c - see inquiry.h.
  *
- *   the id --> one copy --> the sender's id and topic --> all copies, by that id --> trace records
+ *   the id or key --> one copy --> the sender's id and topic --> all copies, by that id --> trace records
  *
  * A consumer gives a message back first and moves its offset then. So offsets are read first and retries are searched
  * then: the other way round, a message that fails just now could be called finished.
@@ -10,7 +10,9 @@
 
 #include <stdio.h>
 
+#include "admin/messages/browse.h"
 #include "admin/messages/facts.h"
+#include "admin/messages/jsonl.h"
 #include "common/base/mem.h"
 
 #define COPIES_MAX     256u    /* in one topic of one broker group; and trace messages */
@@ -169,6 +171,84 @@ static int find_in_any_topic(struct inquiry *q, const char *id, struct err *err)
     return rc;
 }
 
+/* One copy of each message that has a key. */
+struct keyed {
+    const char *key, *topic;
+    bool is_id; /* The key is a sender's id. */
+    bool more;
+    struct share_names names; /* Each is a topic and a sender's id. */
+    uint32_t count;
+    struct keyed_copy {
+        int64_t store_ms;
+        char offset_id[OFFSET_ID_MAX + 1];
+    } copies[COPIES_MAX];
+};
+
+static void note_keyed(void *arg, struct jw *w, const char *, const struct stored *m)
+{
+    struct keyed *k = arg;
+    char offset_id[OFFSET_ID_MAX + 1], prefix[SITE_TOPIC_MAX + 1];
+    struct str id = stored_id(m, offset_id), topic = stored_named_topic(m);
+    bld_str(w->out, id); /* A row must not be empty. */
+    if (k->topic && !str_is(topic, k->topic) && !str_is(m->topic, k->topic))
+        return;
+    k->is_id |= str_is(id, k->key);
+    k->more |= k->count == COPIES_MAX;
+    snprintf(prefix, sizeof prefix, "%.*s ", (int)topic.len, topic.p);
+    if (k->count < COPIES_MAX)
+        share_names_add(&k->names, prefix, id);
+    if (k->names.count == k->count)
+        return;
+    k->copies[k->count].store_ms = m->store_ms;
+    memcpy(k->copies[k->count++].offset_id, offset_id, sizeof offset_id);
+}
+
+static void search_key(struct inquiry *q, struct keyed *k, const char *topic)
+{
+    struct browse *b = mem_new(1, sizeof *b);
+    *b = (struct browse){.site = q->site,
+                         .filter = scan_everything(topic),
+                         .limit = COPIES_MAX,
+                         .budget = INT64_MAX,
+                         .budget_ms = UINT32_MAX,
+                         .describe = note_keyed,
+                         .arg = k};
+    b->filter.key = k->key;
+    struct err err; /* The searches by id name what cannot be searched. */
+    if (browse_index(b, &err) == 0)
+        k->more |= b->next || b->capped;
+    browse_release(b);
+    free(b);
+}
+
+static int newest_first(const void *left, const void *right)
+{
+    const struct keyed_copy *a = left, *b = right;
+    return a->store_ms != b->store_ms ? (a->store_ms < b->store_ms ? 1 : -1)
+                                      : strcmp(b->offset_id, a->offset_id);
+}
+
+/* Takes the newest message that has this key, and lists the others. */
+static void find_newest_of_key(struct inquiry *q, const char *key, const char *topic)
+{
+    const char *const topics[] = {topic, TOPIC_TIMERS, TOPIC_DELAYED, TOPIC_HALVES};
+    struct keyed *k = mem_new(1, sizeof *k);
+    k->key = key;
+    k->topic = topic;
+    for (size_t i = 0; i < (topic ? sizeof topics / sizeof topics[0] : 1) && !k->is_id; i++)
+        search_key(q, k, topics[i]);
+    if (k->count > 0 && !k->is_id) {
+        qsort(k->copies, k->count, sizeof k->copies[0], newest_first);
+        find_by_position(q, k->copies[0].offset_id);
+        for (uint32_t i = 1; i < k->count && i <= LIFE_OTHERS_MAX; i++)
+            life_add_other(q->life, str_of(k->copies[i].offset_id));
+        if (k->more || k->count > LIFE_OTHERS_MAX + 1)
+            life_add_gap(q->life, "others", "further messages with this key, which message find --key lists");
+    }
+    share_names_clear(&k->names);
+    free(k);
+}
+
 static void find_copies(struct inquiry *q)
 {
     struct life *l = q->life;
@@ -209,6 +289,8 @@ static int inquire(struct inquiry *q, const char *id, const char *topic, const c
     if (rc != 0)
         return rc;
     if (!l->id)
+        find_newest_of_key(q, id, topic);
+    if (!l->id)
         life_name(l, str_of(id), str_of(topic));
     if (*l->topic)
         find_copies(q);
@@ -217,8 +299,9 @@ static int inquire(struct inquiry *q, const char *id, const char *topic, const c
         return err_set(err, ERR_IO, "message %s is not found, but unknown are %s", id, l->gaps[0].text);
     if (l->event_count == 0)
         return err_set(err, ERR_NOT_FOUND,
-                       "no message %s in %s, and no record of it in %s: it was never stored, has expired, "
-                       "or its whole broker group is down (see clusterList)",
+                       "no message with the id or key %s in %s, and no record of it in %s: it was never "
+                       "stored, has expired, "
+                       "or its whole broker group is down (see cluster status)",
                        id, topic ? topic : "any topic", trace_topic);
     life_conclude(l, q->all_copies);
     return 0;

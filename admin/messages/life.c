@@ -4,7 +4,9 @@
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <sys/param.h>
 
+#include "admin/messages/jsonl.h"
 #include "admin/messages/traces.h"
 #include "admin/site.h"
 #include "common/base/mem.h"
@@ -33,7 +35,18 @@ enum verdict {
     LEASE_EXPIRED,
     DEFERRED,
     ACKNOWLEDGED,
-    DEAD
+    DEAD,
+    RESENT,
+    DISCARDED,
+    SKIPPED,
+    RESET,
+    BEFORE_START,
+    IMPORTED,
+    RELAYED,
+    EXPIRED,
+    REJECTED,
+    OTHER_FILTER,
+    AGAIN,
 };
 
 static const struct {
@@ -44,9 +57,10 @@ static const struct {
     [BEHIND] = {"waiting", "behind", "before it in its queue"},
     [IN_FLIGHT] = {"delivered", "inFlight", "the group's offset has not passed it yet"},
     [KEEPS_NO_OFFSET] = {"delivered", "keepsNoOffset", "the end is unknown: the group keeps no offset here"},
-    [COMMITTED] = {"finished", "committed", "delivered, and the group's offset is beyond it"},
+    [COMMITTED] = {"finished", "committed", "the group has committed it"},
     [CLIENT_SAYS] = {"finished", "clientSays", "a client of the group says so"},
-    [BEYOND] = {"passed", "beyond", "the group's offset is beyond it; whether it was delivered is unknown"},
+    [BEYOND] = {"passed", "beyond",
+                "the group's offset is beyond it; whether it was consumed is not on record"},
     [COPIES_UNKNOWN] = {"passed", "copiesUnknown", "delivered; whether it was given back is unknown"},
     [LEFT_OUT] = {"filtered", "leftOut", "the broker left it out of a pull"},
     [OTHER_TAGS] = {"filtered", "otherTags",
@@ -55,8 +69,20 @@ static const struct {
     [LEASED] = {"delivered", "leased", "not acknowledged, and invisible until its lease expires"},
     [LEASE_EXPIRED] = {"retrying", "leaseExpired", "its lease has expired, and it will come again"},
     [DEFERRED] = {"waiting", "deferred", "it waits for its turn within its message group"},
-    [ACKNOWLEDGED] = {"finished", "acknowledged", "delivered, and its lease has ended"},
+    [ACKNOWLEDGED] = {"finished", "acknowledged", "the group has acknowledged it"},
     [DEAD] = {"dead", "deadLetter", "it is among the group's dead letters"},
+    [RESENT] = {"resent", "resent", "it was a dead letter, and an operator has resent it"},
+    [DISCARDED] = {"discarded", "discarded", "it was a dead letter, and an operator has given it up"},
+    [SKIPPED] = {"skipped", "skipped", "an operator has set it aside, to the group's dead letters"},
+    [RESET] = {"reset", "reset", "a reset has passed it without an acknowledgement"},
+    [BEFORE_START] = {"reset", "beforeStart", "the group began behind it"},
+    [IMPORTED] = {"passed", "imported", "the group's offset was beyond it before the migration"},
+    [RELAYED] = {"passed", "relayed", "a relay has copied it to another topic for this group"},
+    [EXPIRED] = {"passed", "expired", "retention has deleted it, with the record of what the group did"},
+    [REJECTED] = {"filtered", "rejected", "the group's filter rejects it"},
+    [OTHER_FILTER] = {"passed", "otherFilter",
+                      "consumed or filtered out: the group's filters differed at that time"},
+    [AGAIN] = {"waiting", "again", "the group has finished it before, and its offset has gone back since"},
 };
 
 static void pronounce(struct life_group *g, enum verdict verdict)
@@ -64,7 +90,7 @@ static void pronounce(struct life_group *g, enum verdict verdict)
     g->state = verdicts[verdict].state;
     g->reason = verdicts[verdict].reason;
     g->why = verdicts[verdict].why;
-    g->ahead = 0;
+    g->ahead = g->since_ms = g->until_ms = 0;
 }
 
 /* ---- texts, events, groups ---- */
@@ -163,16 +189,10 @@ static struct life_group *find_group(struct life *l, struct str name, int64_t at
 
 /* ---- what a copy means for the groups ---- */
 
-static bool is_parking(struct str topic)
-{
-    return str_is(topic, TOPIC_DELAYED) || str_is(topic, TOPIC_TIMERS) || str_is(topic, TOPIC_HALVES) ||
-           str_is(topic, TOPIC_GIVEN_UP);
-}
-
 /* Where the copy is, or will be when its waiting is over. */
 static struct str destination(const struct json *facts)
 {
-    return json_get_str(facts, is_parking(json_get_str(facts, "topic")) ? "realTopic" : "topic");
+    return json_get_str(facts, topic_is_for_waiting(json_get_str(facts, "topic")) ? "realTopic" : "topic");
 }
 
 /* The group whose retry or dead letter the copy is; else empty. */
@@ -191,8 +211,9 @@ struct str life_topic_of(const struct json *facts)
     return owner(facts).len > 0 && first.len > 0 ? first : destination(facts);
 }
 
+/* `record` may say when an operator or a reset has decided. */
 static void decide(struct life *l, struct life_group *g, const struct copy *c, enum verdict verdict,
-                   int64_t ahead)
+                   int64_t ahead, const struct json *record)
 {
     if (!g)
         return;
@@ -200,7 +221,13 @@ static void decide(struct life *l, struct life_group *g, const struct copy *c, e
     struct str broker = json_get_str(c->facts, "broker");
     if (str_is(broker, g->broker) ? c->position < g->position : c->store_ms < g->store_ms)
         return;
-    pronounce(g, verdict);
+    /* The letter of a skipped message tells nothing new. */
+    if (verdict != DEAD || strcmp(g->reason, verdicts[SKIPPED].reason) != 0)
+        pronounce(g, verdict);
+    if (verdict == RESENT || verdict == DISCARDED || verdict == SKIPPED || verdict == RESET) {
+        g->since_ms = MAX(number_of(record, "since"), 0);
+        g->until_ms = MAX(number_of(record, "until"), 0);
+    }
     g->broker = keep(l, broker);
     g->store_ms = c->store_ms;
     g->position = c->position;
@@ -244,26 +271,65 @@ static int64_t attempt_of(const struct copy *c, const struct json *pull)
     return attempt;
 }
 
-/* `row` names the group, and has its offset and subscription as far as they are known. */
+static bool has_disposition(const struct json *row, const char *name)
+{
+    return str_is(json_get_str(row, "disposition"), name);
+}
+
+/* Returns true if the log says that something else than the group has passed the message. */
+static bool judge_by_record(const struct json *row, bool is_passed, enum verdict *verdict)
+{
+    static const struct {
+        const char *name;
+        enum verdict verdict;
+    } records[] = {{"skipped", SKIPPED},   {"expired", EXPIRED}, {"reset", RESET},
+                   {"imported", IMPORTED}, {"relayed", RELAYED}, {"beforeStart", BEFORE_START}};
+    for (size_t i = 0; i < sizeof records / sizeof records[0]; i++) {
+        *verdict = records[i].verdict;
+        if (has_disposition(row, records[i].name) &&
+            (is_passed || *verdict == SKIPPED || *verdict == EXPIRED))
+            return true;
+    }
+    return false;
+}
+
+/* `offset` is where the group stands, or -1. */
+static enum verdict judge_row(const struct copy *c, const struct json *row, int64_t offset, bool is_passed)
+{
+    struct str name = json_get_str(row, "group"), filter = json_get_str(row, "filter");
+    bool given = was_pulled(c, name, true);
+    enum verdict verdict;
+    if (judge_by_record(row, is_passed, &verdict))
+        return verdict;
+    if (number_of(row, "attempt") >= 0)
+        return judge_lease(row);
+    if (!given && was_pulled(c, name, false))
+        return LEFT_OUT;
+    if (!given && str_is(filter, "rejects"))
+        return REJECTED;
+    if (!given && filter.len == 0 && !json_get_bool(row, "matches", true))
+        return OTHER_TAGS;
+    bool is_consumed = has_disposition(row, "consumed") || (given && has_disposition(row, "firstCommit"));
+    if (is_consumed && !given && str_is(filter, "unknown"))
+        return OTHER_FILTER;
+    if (is_consumed)
+        return !is_passed ? AGAIN : json_get(row, "cursor") ? ACKNOWLEDGED : COMMITTED;
+    if (is_passed)
+        return BEYOND;
+    return offset < 0 ? (given ? KEEPS_NO_OFFSET : NO_OFFSET) : given ? IN_FLIGHT : BEHIND;
+}
+
+/* `row` names the group, and has its offset, its filter and the message's disposition as far as they are known. */
 static void judge(struct life *l, const struct copy *c, const struct json *row)
 {
     struct str name = json_get_str(row, "group");
-    int64_t cursor = number_of(row, "cursor"), offset = cursor >= 0 ? cursor : number_of(row, "offset");
-    bool given = was_pulled(c, name, true), passed = offset > c->offset;
-    struct life_group *g = find_group(l, name, (str_eq(name, owner(c->facts)) ? c->retries : 0) + given);
-    enum verdict verdict = passed ? BEYOND : offset >= 0 ? BEHIND : NO_OFFSET;
-    if (number_of(row, "attempt") >= 0) {
-        verdict = judge_lease(row);
-        g = find_group(l, name, number_of(row, "attempt"));
-    } else if (given && passed && cursor >= 0)
-        verdict = ACKNOWLEDGED;
-    else if (given)
-        verdict = passed ? COMMITTED : offset >= 0 ? IN_FLIGHT : KEEPS_NO_OFFSET;
-    else if (was_pulled(c, name, false))
-        verdict = LEFT_OUT;
-    else if (!json_get_bool(row, "matches", true))
-        verdict = OTHER_TAGS;
-    decide(l, g, c, verdict, c->offset - offset);
+    int64_t offset = number_of(row, json_get(row, "cursor") ? "cursor" : "offset");
+    int64_t own_offset = json_get_i64(row, "liteOffset", c->offset);
+    enum verdict verdict = judge_row(c, row, offset, offset > own_offset);
+    bool was_delivered = was_pulled(c, name, true) || verdict == COMMITTED || verdict == ACKNOWLEDGED;
+    int64_t attempts = (str_eq(name, owner(c->facts)) ? c->retries : 0) + was_delivered;
+    decide(l, find_group(l, name, MAX(attempts, number_of(row, "attempt"))), c, verdict, own_offset - offset,
+           row);
 }
 
 /* ---- copies ---- */
@@ -275,10 +341,10 @@ static void add_stored(struct life *l, const struct copy *c)
                                         "delayLevel",  "dueTime", "outcome", NULL};
     struct str topic = json_get_str(c->facts, "topic"), group = owner(c->facts),
                leader = json_get_str(c->facts, "leader");
-    const char *what = str_starts(topic, DLQ_PREFIX) ? "dead"
-                       : !is_parking(topic)          ? "stored"
-                       : group.len > 0               ? "given back"
-                                                     : "parked";
+    const char *what = str_starts(topic, DLQ_PREFIX)  ? "dead"
+                       : !topic_is_for_waiting(topic) ? "stored"
+                       : group.len > 0                ? "given back"
+                                                      : "parked";
     struct life_event *e = add_event(l, what, c->store_ms, group, leader);
     e->failed = str_starts(topic, DLQ_PREFIX);
     put_members(l, e, c->facts, place);
@@ -336,15 +402,21 @@ void life_add_copy(struct life *l, const struct json *facts, const struct json *
         l->store_ms = c.store_ms;
     add_stored(l, &c);
     struct str group = owner(facts);
-    if (group.len > 0)
-        decide(l, find_group(l, group, c.retries), &c, GIVEN_BACK, 0);
+    bool is_letter = str_starts(destination(facts), DLQ_PREFIX);
+    const struct json *letter = json_get(facts, "letter");
+    if (group.len > 0 && !is_letter)
+        decide(l, find_group(l, group, c.retries), &c, letter ? SKIPPED : GIVEN_BACK, 0, letter);
     for (uint32_t i = 0; i < count; i++)
         add_pulls(l, &c, recent[i]);
     for (const struct json *row = json_first(facts, "groups"); row; row = row->next)
         if (!is_of_tools(row))
             judge(l, &c, row);
-    if (str_starts(destination(facts), DLQ_PREFIX))
-        decide(l, find_group(l, group, 0), &c, DEAD, 0);
+    if (is_letter)
+        decide(l, find_group(l, group, c.retries), &c,
+               !letter                             ? DEAD
+               : has_disposition(letter, "resent") ? RESENT
+                                                   : DISCARDED,
+               0, letter);
     if (count < number_of(facts, "members"))
         life_add_gap(l, "replicas", "deliveries by replicas that cannot be asked");
     if (json_get_bool(facts, "more", false))
@@ -386,6 +458,12 @@ void life_add_record(struct life *l, const struct trace_record *r)
 }
 
 /* ---- the whole ---- */
+
+void life_add_other(struct life *l, struct str offset_id)
+{
+    ENSURE(l->other_count < LIFE_OTHERS_MAX);
+    l->others[l->other_count++] = keep(l, offset_id);
+}
 
 void life_name(struct life *l, struct str id, struct str topic)
 {

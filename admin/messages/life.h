@@ -15,6 +15,7 @@
 
 #define LIFE_EVENTS_MAX  20000u
 #define LIFE_GROUPS_MAX  2000u
+#define LIFE_OTHERS_MAX  19u
 #define LIFE_GAPS_MAX    32u
 #define LIFE_DETAILS_MAX 12u /* of one event */
 
@@ -37,7 +38,8 @@ struct life_group {
     const char *state, *reason, *why; /* "finished"; how that is known, as a code and in words */
     int64_t ahead;                    /* while it is "waiting": messages before it */
     int64_t attempts;                 /* at least */
-    /* Of the copy that has decided. */
+    int64_t since_ms, until_ms;       /* An operator's act lies between these times; 0 without one. */
+                                      /* Of the copy that has decided. */
     const char *broker;
     int64_t store_ms, position;
 };
@@ -50,14 +52,16 @@ struct life {
     struct life_group *groups;
     struct life_gap {
         const char *code, *text;
-    } gaps[LIFE_GAPS_MAX]; /* what could not be found out */
-    uint32_t event_count, group_count, gap_count;
+    } gaps[LIFE_GAPS_MAX];               /* what could not be found out */
+    const char *others[LIFE_OTHERS_MAX]; /* After a search by key: the offset ids of its older messages. */
+    uint32_t event_count, group_count, gap_count, other_count;
     /* private */
     uint32_t event_cap, group_cap, text_count, text_cap;
     char **texts;
 };
 
 void life_name(struct life *l, struct str id, struct str topic);
+void life_add_other(struct life *l, struct str offset_id);
 /* The topic to which the message of this MESSAGE_FACTS answer was sent first. */
 struct str life_topic_of(const struct json *facts);
 /* One copy: the answer to MESSAGE_FACTS, and those to MESSAGE_RECENT of the replicas that gave one. */
@@ -65,7 +69,7 @@ void life_add_copy(struct life *l, const struct json *facts, const struct json *
                    uint32_t count);
 /* What a client says, after all copies. Deliveries are joined already (admin/messages/traces.h). */
 void life_add_record(struct life *l, const struct trace_record *r);
-/* `code`, which is static, says of what: "events", "groups", "forgotten", "replicas", "copies", "traces". */
+/* `code`, which is static, says of what: "events", "groups", "forgotten", "replicas", "copies", "traces", "others". */
 void life_add_gap(struct life *l, const char *code, const char *fmt, ...) PRINTF_LIKE(3, 4);
 /* Sort events and groups. Without `all_copies` a group may have given back a message that looks finished. */
 void life_conclude(struct life *l, bool all_copies);

@@ -52,11 +52,21 @@ void life_write_json(const struct life *l, struct jw *w)
         jw_put_cstr(w, "state", l->groups[i].state);
         jw_put_i64(w, "attempts", l->groups[i].attempts);
         jw_put_i64(w, "ahead", l->groups[i].ahead);
+        if (l->groups[i].until_ms > 0) {
+            jw_put_i64(w, "since", l->groups[i].since_ms);
+            jw_put_i64(w, "until", l->groups[i].until_ms);
+        }
         jw_put_cstr(w, "reason", l->groups[i].reason);
         jw_put_cstr(w, "why", l->groups[i].why);
         jw_end_object(w);
     }
     jw_end_array(w);
+    if (l->other_count > 0) {
+        jw_put_array(w, "others");
+        for (uint32_t i = 0; i < l->other_count; i++)
+            jw_cstr(w, l->others[i]);
+        jw_end_array(w);
+    }
     jw_put_array(w, "unknown");
     for (uint32_t i = 0; i < l->gap_count; i++)
         jw_cstr(w, l->gaps[i].text);

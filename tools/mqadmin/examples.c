@@ -17,7 +17,7 @@ static const char *const examples[] = {
     "group alter billing --enabled false",
     "group delete billing --dry-run",
     "message find Orders A-1042 --since -2h",
-    "message describe Orders 7F0000010FA018B4AAC2000000000000",
+    "message describe Orders A-1042",
     "user list",
     "user describe shop",
     "user create shop --generate --passwordFile shop.key",

@@ -101,7 +101,7 @@ def brokers_tell_it_alone(root):
 
     told = life(offset_id)
     wanted = {"good": ("finished", 1), "busy": ("delivered", 1), "picky": ("filtered", 0), "skipper": ("passed", 0),
-              "slow": ("waiting", 0), "other-tags": ("filtered", 0), "hopeless": ("dead", 2), "unlucky": ("finished", 2),
+              "slow": ("waiting", 0), "other-tags": ("reset", 0), "hopeless": ("dead", 2), "unlucky": ("finished", 2),
               "patient": ("retrying", 1)}
     assert states(told) == wanted and told["unknown"] == [] and events(told, "parked") == [], told
     assert states(life("M", "-t", "T")) == states(life(events(told, "dead")[0]["offsetMsgId"])) == wanted

@@ -84,7 +84,7 @@ def errors_name_what_was_typed(root):
         assert f"mqadmin: {typed}: the group is missing" in user.admin(typed, 2)
         assert f"mqadmin: {typed}: " in user.admin(f"{typed} G", 1)
     for typed, cause in (("dlq list", "the group is missing"), ("user allow", "the user is missing"),
-                         ("user allow U", "--actions is missing"), ("message describe 7F00", "after the topic"),
+                         ("user allow U", "--actions is missing"),
                          ("dlqList", "-g (consumerGroup) is missing"), ("removeReplica --broker a", "has no option")):
         assert cause in user.admin(typed, 2), typed
 

@@ -8,13 +8,14 @@
 
 #include "admin/messages/browse.h"
 #include "admin/messages/jsonl.h"
+#include "common/base/cut.h"
 #include "common/base/escape.h"
 #include "common/base/mem.h"
 #include "common/files/stream.h"
 #include "tools/mqadmin/cli/files.h"
+#include "tools/mqadmin/messages/conditions.h"
 #include "tools/mqadmin/messages/stop.h"
 #include "tools/mqadmin/messages/trace.h"
-#include "tools/mqadmin/messages/transfer.h"
 
 #define PAGE_MS       200U /* Hits and progress are printed, and a signal is noticed, this often. */
 #define TERMINAL_HITS 50   /* A terminal gets so many hits unless --count is given. */
@@ -22,13 +23,15 @@
 #define KEYS_BYTES    40U
 #define SUMMARY_BYTES 512U
 #define ROW_FORMAT    "%-23s  %-24s  %-32.*s  "
+#define TOPIC_FORMAT  "%-24.*s  "
 #define ERASE_LINE    "\r\033[K"
 
 struct finder {
     struct admin *a;
     struct browse browse;
     struct scan scan; /* It is open unless the search uses the index. */
-    bool uses_index;
+    bool uses_index, spans_topics, is_found_by_position;
+    struct share_names topics; /* of a search in all */
     struct output output;
     bool shows_progress;
     int64_t hits, hits_max, covered;
@@ -51,7 +54,12 @@ static void describe_as_line(void *finder, struct jw *w, const char *broker, con
 {
     struct finder *f = finder;
     char time[32], place[ROUTE_NAME_MAX + 40], offset_id[OFFSET_ID_MAX + 1];
-    snprintf(place, sizeof place, "%s/%d@%" PRId64, broker, m->queue_id, m->queue_offset);
+    if (topic_is_for_waiting(m->topic) && !str_is(m->topic, f->browse.filter.topic))
+        snprintf(place, sizeof place, "%s/waiting", broker);
+    else
+        snprintf(place, sizeof place, "%s/%d@%" PRId64, broker, m->queue_id, m->queue_offset);
+    if (f->spans_topics)
+        bld_fmt(w->out, TOPIC_FORMAT, (int)m->topic.len, m->topic.p);
     struct str id = stored_id(m, offset_id), keys = message_property(m->properties, "KEYS");
     struct buf *decoded = charset_decode(f->browse.filter.charset, &keys);
     bld_fmt(w->out, ROW_FORMAT, admin_time(m->store_ms, time), place, (int)id.len, id.p);
@@ -75,7 +83,10 @@ static void describe_as_json(void *finder, struct jw *w, const char *broker, con
 static int print_hits(struct finder *f, struct err *err)
 {
     const struct browse *b = &f->browse;
-    if (f->hits == 0 && b->count > 0 && !f->a->json)
+    bool has_heading = f->hits == 0 && b->count > 0 && !f->a->json;
+    if (has_heading && f->spans_topics)
+        printf(TOPIC_FORMAT, INT32_MAX, "#Topic");
+    if (has_heading)
         printf(ROW_FORMAT "%-12s  %s\n", "#Stored", "#Broker/Queue@Offset", INT32_MAX, "#ID", "#Keys",
                "#Body");
     for (uint32_t i = 0; i < b->count; i++) {
@@ -97,10 +108,22 @@ static int read_index_page(struct finder *f, struct err *err)
     if (admin_has(f->a, 'I') && !b->cursor &&
         offset_id_parse(str_of(b->filter.key), address, sizeof address, &position) == 0) {
         int rc = browse_offset_id(b, b->filter.key, err);
+        f->is_found_by_position = b->count > 0;
         if (rc != 0 || b->count > 0)
             return rc;
     }
     return browse_index(b, err);
+}
+
+static int read_scan_page(struct finder *f, struct err *)
+{
+    browse_next_page(&f->browse, &f->scan);
+    return 0;
+}
+
+static bool has_enough(const struct finder *f)
+{
+    return f->hits == f->hits_max || stop_is_requested() || stream_has_no_reader(stdout);
 }
 
 static void take_page(struct finder *f)
@@ -117,27 +140,25 @@ static void take_page(struct finder *f)
 static void show_progress(const struct finder *f)
 {
     int64_t all = f->covered + f->browse.left;
-    if (f->shows_progress && f->cursor)
+    if (f->shows_progress && f->cursor && all > 0)
         (void)fprintf(stderr, "searched %" PRId64 " of %" PRId64 " messages (%.0f%%), found %" PRId64,
                       f->covered, all, 100.0 * (double)f->covered / (double)all, f->hits);
 }
 
-static int read_pages(struct finder *f, struct err *err)
+static int read_pages(struct finder *f, int (*read_page)(struct finder *, struct err *), struct err *err)
 {
+    (void)stop_on_signals();
     struct browse *b = &f->browse;
     int rc = 0;
     do {
         browse_release(b);
         b->limit = (uint32_t)MIN(f->hits_max - f->hits, BROWSE_ROWS_MAX);
-        if (f->uses_index)
-            rc = read_index_page(f, err);
-        else
-            browse_next_page(b, &f->scan);
+        rc = read_page(f, err);
         if (f->shows_progress)
             (void)fputs(ERASE_LINE, stderr);
         rc = rc != 0 ? rc : print_hits(f, err);
         take_page(f);
-        if (rc != 0 || f->hits == f->hits_max || stop_is_requested() || stream_has_no_reader(stdout))
+        if (rc != 0 || has_enough(f))
             break;
         show_progress(f);
     } while (f->cursor);
@@ -200,29 +221,28 @@ static int check_complete(const struct finder *f, struct err *err)
 
 /* ---- message find ---- */
 
+/* With --all-topics, a bare word is the text. */
 static int read_options(struct finder *f, struct err *err)
 {
     const struct admin *a = f->a;
-    struct scan_filter *filter = &f->browse.filter;
-    filter->key = admin_value(a, admin_has(a, 'I') ? 'I' : 'k');
-    filter->tags = admin_value(a, 'T');
-    filter->broker = admin_value(a, 'b');
+    const char *word = admin_value(a, 't'), *text = admin_value(a, 'x');
+    f->spans_topics = admin_has(a, 'A');
     if (a->watch_s > 0)
         return err_set(err, ERR_INVALID,
                        "a search runs once: leave out --watch, or follow the topic with tail");
-    if (admin_has(a, 'I') && admin_has_any(a, "xfqkTsebi"))
-        return err_set(err, ERR_INVALID, "--id names one message, and goes with no other condition");
-    if (filter->key && !filter->key[0])
-        return err_set(err, ERR_INVALID, "the key or id is empty");
+    if (!f->spans_topics && str_of(word).len == 0)
+        return err_set(err, ERR_INVALID, "%s: the topic is missing; name one, or give --all-topics", a->name);
+    if (f->spans_topics && word && text)
+        return err_set(err, ERR_INVALID, "give a topic or --all-topics, not both");
+    f->browse.filter = scan_everything(f->spans_topics ? NULL : word);
     int64_t usual_count = f->output.is_terminal ? TERMINAL_HITS : INT64_MAX;
     int rc = admin_number(a, 'c', usual_count, 1, INT64_MAX, &f->hits_max, err);
-    rc = rc != 0 ? rc : admin_number(a, 'i', -1, 0, INT32_MAX, &filter->queue_id, err);
-    rc = rc != 0 ? rc : admin_period(a, 's', &filter->begin_ms, &filter->end_ms, err);
-    rc = rc != 0 ? rc : transfer_charset(a, 'E', &filter->charset, err);
-    f->uses_index = scan_can_use_index(filter);
+    rc = rc != 0
+             ? rc
+             : conditions_read_with_text(a, f->spans_topics && word ? word : text, &f->browse.filter, err);
+    f->uses_index = scan_can_use_index(&f->browse.filter);
     f->shows_progress = isatty(STDERR_FILENO) && !f->uses_index;
-    struct content_query query = {admin_value(a, 'x'), admin_value(a, 'f'), admin_value(a, 'q')};
-    return rc != 0 ? rc : content_compile(&query, &filter->content, err);
+    return rc;
 }
 
 /* A group that is down is in no route, so nothing else would miss its queues. */
@@ -247,20 +267,68 @@ static int check_broker(const struct finder *f, struct err *err)
     return rc;
 }
 
-static int search(struct finder *f, struct err *err)
+/* Reads the queues or the index of the filter's topic, from f->browse.cursor on. */
+static int search_topic(struct finder *f, struct err *err)
 {
     struct browse *b = &f->browse;
-    add_absent_groups(f); /* One may return while the scan opens. */
-    int rc = check_broker(f, err);
-    if (rc == 0 && !f->uses_index)
-        rc = browse_open(b, &f->scan, err);
-    add_absent_groups(f);
-    if (rc == 0 && !f->uses_index && f->scan.count == 0 && f->scan.missing.count == 0)
+    int rc = f->uses_index ? 0 : browse_open(b, &f->scan, err);
+    if (!f->spans_topics)
+        add_absent_groups(f); /* One may have gone while the scan opened. */
+    if (rc == 0 && !f->uses_index && !f->spans_topics && f->scan.count == 0 && f->scan.missing.count == 0)
         rc = err_set(err, ERR_NO_ROUTE, "topic %s has no such queue", b->filter.topic);
-    if (rc == 0) {
-        (void)stop_on_signals();
-        rc = read_pages(f, err);
+    rc = rc != 0 ? rc : read_pages(f, f->uses_index ? read_index_page : read_scan_page, err);
+    scan_close(&f->scan);
+    f->scan = (struct scan){0};
+    return rc;
+}
+
+static int search_one_topic(struct finder *f, struct err *err)
+{
+    int rc = check_broker(f, err);
+    return rc != 0 ? rc : search_topic(f, err);
+}
+
+static void set_cursor(struct finder *f, const char *topic, const char *in_topic)
+{
+    size_t size = strlen(topic) + strlen(in_topic) + 2;
+    char *cursor = mem_new(size, 1);
+    snprintf(cursor, size, "%s/%s", topic, in_topic);
+    free(f->cursor);
+    f->cursor = cursor;
+}
+
+/* Its cursor is a topic, a slash, and the cursor within that topic. Timers are found in the topics that store them. */
+static int search_all_topics(struct finder *f, struct err *err)
+{
+    struct browse *b = &f->browse;
+    struct str left = str_of(b->cursor);
+    char first[SITE_TOPIC_MAX] = "";
+    if (b->cursor && !(strchr(b->cursor, '/') && str_copy(str_cut(&left, '/'), first, sizeof first)))
+        return err_set(err, ERR_INVALID, "\"%.80s\" is no cursor of a search in all topics", b->cursor);
+    int rc = browse_list_topics(b, &f->topics, err);
+    for (uint32_t i = 0; rc == 0 && i < f->topics.count && !f->cursor; i++) {
+        const char *topic = b->filter.topic = f->topics.at[i];
+        int order = strcmp(topic, first);
+        if (order < 0)
+            continue;
+        b->cursor = order == 0 && left.len > 0 ? left.p : NULL;
+        b->missing.count = 0; /* A user may be allowed to read one topic and not another. */
+        bool must_stop = has_enough(f);
+        rc = must_stop ? 0 : search_topic(f, err);
+        if (rc == ERR_NO_ROUTE) /* It has just been deleted, or has no queues. */
+            rc = 0;
+        else if (rc == 0 && (must_stop || f->cursor))
+            set_cursor(f, topic, f->cursor ? f->cursor : "");
+        else if (f->is_found_by_position)
+            break;
     }
+    return rc;
+}
+
+static int search(struct finder *f, struct err *err)
+{
+    add_absent_groups(f); /* One may return while the scan opens. */
+    int rc = f->spans_topics ? search_all_topics(f, err) : search_one_topic(f, err);
     if (rc == ERR_NO_ROUTE && f->missing.count > 0)
         return check_complete(f, err);
     if (rc != 0 || stream_has_no_reader(stdout))
@@ -275,7 +343,6 @@ static int find_messages(struct admin *a, struct err *err)
     f->a = a;
     f->output = (struct output){stdout, isatty(STDOUT_FILENO)};
     f->browse = (struct browse){.site = a->site,
-                                .filter = scan_everything(admin_value(a, 't')),
                                 .cursor = admin_value(a, 'C'),
                                 .budget = INT64_MAX,
                                 .budget_ms = PAGE_MS,
@@ -284,7 +351,7 @@ static int find_messages(struct admin *a, struct err *err)
     int rc = read_options(f, err);
     rc = rc != 0 ? rc : search(f, err);
     browse_release(&f->browse);
-    scan_close(&f->scan);
+    share_names_clear(&f->topics);
     content_free(f->browse.filter.content);
     free(f->cursor);
     free(f);
@@ -296,32 +363,30 @@ static const struct admin_verb find_verb = {
     "Find messages by a text, a JSON field, SQL, a key or an id, newest first; --json prints a line for each",
     find_messages,
     VERB_READS | VERB_NAMESRV,
-    {{'t', "topic", OPT_NAME, "topic name"},
-     {'x', "text", OPT_VALUE | STANDS_ALONE,
-      "part of the body or of a property's value; a to z match A to Z"},
-     {'f', "field", OPT_VALUE,
-      "PATH=VALUE in a JSON body, such as order.id=7, items.sku=A1 or items[0].sku=A1"},
-     {'q', "sql", OPT_VALUE, "SQL92 condition on the properties"},
-     {'k', "key", OPT_VALUE, "one of its keys, which the index finds at once"},
-     {'I', "id", OPT_VALUE, "the id that its sender or a broker gave it"},
-     {'T', "tag", OPT_VALUE | LIST_TAGS, "with these tags only: \"a || b\""},
-     {'s', "since", OPT_VALUE, "stored at or after this time (beginning)"},
-     {'e', "until", OPT_VALUE, "stored at or before this time (end)"},
-     {'b', "brokerName", OPT_VALUE, "of this broker group only"},
-     {'i', "queueId", OPT_VALUE, "of this physical queue only"},
+    {{'t', "topic", OPT_VALUE | STANDS_ALONE, "topic name"},
+     MESSAGE_CONDITION_OPTIONS,
+     {'A', "all-topics", OPT_FLAG, "search all topics, one after the other, in place of naming one"},
      {'c', "count", OPT_VALUE, "stop after so many messages (50 at a terminal, else all)"},
-     {'C', "continue", OPT_VALUE, "go on where the same search has stopped; it printed the value"},
-     CHARSET_OPTION}};
+     {'C', "continue", OPT_VALUE, "go on where the same search has stopped; it printed the value"}}};
 
 /* ---- message describe ---- */
+
+/* A single bare word is the id or key. */
+static int describe_message(struct admin *a, struct err *err)
+{
+    const char *topic = admin_value(a, 't'), *id = admin_value(a, 'i');
+    if (str_of(id ? id : topic).len == 0)
+        return err_set(err, ERR_INVALID, "%s: the id or key is missing", a->name);
+    return trace_message_life(a, id ? id : topic, id ? topic : NULL, err);
+}
 
 static const struct admin_verb describe_verb = {
     "messageDescribe",
     "Show when a message was sent and stored, and what each consumer group did with it",
-    trace_message_life,
+    describe_message,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
-    {{'t', "topic", OPT_NAME, "topic name"},
-     {'i', "id", OPT_SECOND_NAME, "the id that its sender or a broker gave it"},
+    {{'t', "topic", OPT_VALUE | STANDS_ALONE, "topic name; without it, all topics are searched"},
+     {'i', "id", OPT_VALUE | STANDS_ALONE, "the id that its sender or a broker gave it, or a key"},
      LIFE_OPTIONS}};
 
 const struct admin_subject daily_message_verbs = {"Finding a message", {&find_verb, &describe_verb}};

@@ -329,7 +329,7 @@ static int pull_one(struct admin *a, const struct route_broker *b, const struct 
     struct err why;
     int rc = site_ask_group(a->site, b, &q, STR(""), &r, &why);
     if (rc != 0)
-        return err_set(err, rc, "no message at offset %" PRId64 " (see topicStatus): %s", pull->offset,
+        return err_set(err, rc, "no message at offset %" PRId64 " (see topic status): %s", pull->offset,
                        why.text);
     struct rd left = rd_of(answer_body(&r).p, answer_body(&r).len);
     struct stored m;

@@ -51,7 +51,7 @@ static int query_trace(struct admin *a, struct err *err)
     if (t.count == 0 && (rc == 0 || rc == ERR_NO_ROUTE))
         rc = err_set(err, ERR_NOT_FOUND,
                      "no record of %s in %s. Records need enableMsgTrace, and are found by the sender's id; "
-                     "messageLife needs neither",
+                     "message describe needs neither",
                      s.key, s.topic);
     if (t.count > 0) {
         report_records(a, &t, false);
@@ -95,6 +95,18 @@ static void report_event(struct admin *a, const struct life_event *e)
     bld_drop(&text);
 }
 
+static void report_why(struct admin *a, const struct life_group *g)
+{
+    char since[32], until[32];
+    if (g->until_ms == 0)
+        report_text(a, g->why);
+    else if (g->since_ms == g->until_ms)
+        report_fmt(a, "%s (%s)", g->why, admin_time(g->until_ms, until));
+    else
+        report_fmt(a, "%s (between %s and %s)", g->why, admin_time(g->since_ms, since),
+                   admin_time(g->until_ms, until));
+}
+
 static void report_life(struct admin *a, const struct life *l)
 {
     static const struct column events[] = {{"#Time", NULL, -23}, {"#Event", NULL, -13}, {"#Group", NULL, -16},
@@ -111,35 +123,53 @@ static void report_life(struct admin *a, const struct life *l)
         report_text(a, l->groups[i].name);
         report_text(a, l->groups[i].state);
         report_i64(a, l->groups[i].attempts);
-        report_text(a, l->groups[i].why);
+        report_why(a, &l->groups[i]);
     }
     for (uint32_t i = 0; i < l->gap_count; i++) {
         report_labelled(a, "unknown: ", NULL, l->gaps[i].text);
     }
 }
 
-int trace_message_life(struct admin *a, struct err *err)
+static int print_life(struct admin *a, const char *id, const char *topic, struct life *l, struct err *err)
 {
-    struct life l = {0};
-    int rc = inquire_life(a->site, admin_value(a, 'i'), admin_value(a, 't'), trace_topic(a, 'r'), &l, err);
+    int rc = inquire_life(a->site, id, topic, trace_topic(a, 'r'), l, err);
     if (rc == 0 && (a->json || admin_has(a, 'o'))) {
         struct admin_out out;
         admin_out_begin(&out);
-        (admin_has(a, 'o') ? life_write_otlp : life_write_json)(&l, &out.w);
+        (admin_has(a, 'o') ? life_write_otlp : life_write_json)(l, &out.w);
         admin_out_print(&out);
     } else if (rc == 0) {
-        report_life(a, &l);
+        report_life(a, l);
     }
-    life_release(&l);
     return rc;
+}
+
+int trace_message_life(struct admin *a, const char *id, const char *topic, struct err *err)
+{
+    struct life newest = {0};
+    int rc = print_life(a, id, topic, &newest, err);
+    for (uint32_t i = 0; rc == 0 && i < newest.other_count; i++) {
+        struct life other = {0};
+        if (!a->json && !admin_has(a, 'o'))
+            report_note(a, "\n");
+        rc = print_life(a, newest.others[i], topic, &other, err);
+        life_release(&other);
+    }
+    life_release(&newest);
+    return rc;
+}
+
+static int message_life(struct admin *a, struct err *err)
+{
+    return trace_message_life(a, admin_value(a, 'i'), admin_value(a, 't'), err);
 }
 
 static const struct admin_verb message_life_verb = {
     "messageLife",
     "Show a message's history, even without client traces",
-    trace_message_life,
+    message_life,
     VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
-    {{'i', "msgId", OPT_REQUIRED | STANDS_ALONE, "the id that its sender or a broker gave it"},
+    {{'i', "msgId", OPT_REQUIRED | STANDS_ALONE, "the id that its sender or a broker gave it, or a key"},
      {'t', "topic", OPT_VALUE, "where to look for a sender's id (all topics)"},
      LIFE_OPTIONS}};
 

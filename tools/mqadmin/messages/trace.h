@@ -8,7 +8,7 @@
     {'r', "traceTopic", OPT_VALUE, "topic of the clients' trace records (" TOPIC_TRACE ")"}, \
         {'o', "otlp", OPT_FLAG, "print OpenTelemetry spans, as OTLP/JSON"}
 
-/* Runs a subcommand that has the id as -i, the topic as -t, and LIFE_OPTIONS. */
-int trace_message_life(struct admin *a, struct err *err) MUSTCHECK;
+/* Prints the message with this id, or each with this key. `topic` may be NULL. The subcommand has LIFE_OPTIONS. */
+int trace_message_life(struct admin *a, const char *id, const char *topic, struct err *err) MUSTCHECK;
 
 #endif

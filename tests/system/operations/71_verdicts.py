@@ -1,0 +1,166 @@
+#!/usr/bin/env python3
+"""What `message describe` says of each group is true, also after a failover; and searches beyond a topic's queues."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+import mqadmin
+from brokers import HEARTBEAT, OFFSET_PUT, PULL, SEND, STEADY, WAIT_S, Replica, messages, pull_fields, run, until
+from console import Console
+from library_client import send_fields
+from light_client import LiteConsumer
+from mqadmin import admin
+
+PUT_TOPIC, PUT_GROUP, POP, ACK = 17, 200, 200050, 200051
+HOUR_MS = 3600000
+
+
+def now_ms():
+    return time.time_ns() // 1000000
+
+
+def lines(*args, want=0):
+    """(the JSON objects, the notices)"""
+    done = subprocess.run([mqadmin.MQADMIN, *args, "-n", mqadmin.NAMESRV, "--json"], capture_output=True, text=True,
+                          timeout=WAIT_S, check=False)
+    assert done.returncode == want, done
+    return [json.loads(line) for line in done.stdout.splitlines()], done.stderr
+
+
+def make_topic(name):
+    admin("updateTopic", "-c", "DefaultCluster", "-t", name, "-r", "1", "-w", "1")
+    until(lambda: name in admin("topicList").split(), "the topic is registered")
+
+
+def send(client, topic, number, key, **properties):
+    client.call(SEND, send_fields(topic, KEYS=key, UNIQ_KEY=f"{number:032X}", **properties), f"body {number}".encode())
+
+
+def join(client, group, tags="*", consume_type="CONSUME_PASSIVELY"):
+    admin("updateSubGroup", "-c", "DefaultCluster", "-g", group)
+    consumer = {"groupName": group, "consumeType": consume_type, "messageModel": "CLUSTERING",
+                "subscriptionDataSet": [{"topic": "T", "subString": tags}]}
+    client.call(HEARTBEAT, body=json.dumps({"clientID": "c", "consumerDataSet": [consumer]}).encode())
+
+
+def consume(client, group, first, end, tags="*"):
+    client.call(PULL, pull_fields("T", 0, first, group=group, tags=tags))
+    client.call(OFFSET_PUT, {"consumerGroup": group, "topic": "T", "queueId": 0, "commitOffset": end})
+
+
+def pop_and_ack(client, group, offsets, **more):
+    queue = {"consumerGroup": group, "topic": "T", "queueId": 0}
+    asked = {"maxMsgNums": 32, "invisibleTime": HOUR_MS, "pollTime": 10000, "bornTime": now_ms(), "initMode": 0}
+    fields, body = client.call(POP, queue | asked | more)
+    assert set(offsets) <= {m["offset"] for m in messages(body)}
+    for offset in offsets:
+        client.call(ACK, queue | {"offset": offset, "extraInfo": f"0 {fields['popTime']} {HOUR_MS} 0 0 broker-s 0 {offset}"})
+
+
+def reset(group, to):
+    admin("group", "reset", group, "--topic", "T", "--to", to, "--discard")
+
+
+def reasons(key, topic="T"):
+    (life,), _ = lines("message", "describe", topic, key)
+    return {g["group"]: g["reason"] for g in life["groups"]}
+
+
+def verdicts_outlive_the_leader(root):
+    group = mqadmin.start(root)
+    client = group.wait().client()
+    make_topic("T")
+    for number, tag in enumerate(("red", "blue", "red")):
+        send(client, "T", number, f"k{number}", TAGS=tag)
+    for name, first, end, tags in (("pulls", 0, 3, "*"), ("late", 2, 3, "*"), ("slow", 0, 1, "*"), ("picky", 0, 3, "red"),
+                                   ("passed", 0, 1, "*"), ("undone", 0, 3, "*"), ("rewound", 0, 3, "*"), ("redone", 0, 0, "*")):
+        join(client, name, tags)
+        consume(client, name, first, end, tags)
+    for name, offsets, more in (("pops", (0, 1, 2), {}), ("pop-passed", (0, 2), {}),
+                                ("pop-picky", (0, 2), {"expType": "SQL92", "exp": "TAGS = 'red'"})):
+        admin("updateSubGroup", "-c", "DefaultCluster", "-g", name)
+        pop_and_ack(client, name, offsets, **more)
+    client.close()
+    for name, *targets in (("passed", "end"), ("pop-passed", "end"), ("undone", "beginning", "end"), ("rewound", "beginning"),
+                           ("redone", "end", "beginning")):
+        for target in targets:
+            reset(name, target)
+    client = group.wait().client()
+    pop_and_ack(client, "redone", (0, 1, 2))
+    admin("cloneGroupOffset", "-s", "pulls", "-d", "clone", "-t", "T")
+
+    group.wait().kill()
+    group.wait()
+    mqadmin.await_registered(2, leaders=1)
+    assert reasons("k1") == {"pulls": "committed", "late": "beforeStart", "slow": "behind", "picky": "rejected",
+                             "passed": "reset", "undone": "committed", "rewound": "again", "redone": "acknowledged",
+                             "pops": "acknowledged", "pop-passed": "reset", "pop-picky": "rejected", "clone": "reset"}, reasons("k1")
+    last = reasons("k2")
+    assert [last[name] for name in ("late", "picky", "pop-passed", "pop-picky")] == ["committed"] * 2 + ["acknowledged"] * 2, last
+    assert re.search(r"^passed +reset +0 +a reset .* \(20\d\d-", admin("message", "describe", "k1"), re.M)
+
+
+def start_one(root):
+    mqadmin.new_group(root)
+    replica = Replica(root, port=mqadmin.PORT, peer_port=mqadmin.PEER_PORT, namesrvAddr=mqadmin.NAMESRV, **STEADY).start()
+    mqadmin.await_registered(1, leaders=1)
+    client = replica.client()
+    for topic in "T", "U":
+        make_topic(topic)
+    for number, topic in enumerate("TTUU"):
+        send(client, topic, number, "order-7")
+    for number in 4, 5:
+        send(client, "T", number, "order-7 later", TIMER_DELIVER_MS=now_ms() + HOUR_MS + number)
+    return client
+
+
+def numbers(found):
+    return [int(m["msgId"], 16) for m in found]
+
+
+def in_parts(*args):
+    found, more = [], []
+    while more is not None:
+        part, notices = lines("message", "find", *args, "--count", "1", *more)
+        found += numbers(part)
+        cursor = re.search(r"--continue (\S+)", notices)
+        more = cursor and ["--continue", cursor[1]]
+    return found
+
+
+def a_key_names_all_its_messages(root):
+    start_one(root)
+    assert sorted(numbers(lines("message", "describe", "T", "order-7")[0])) == [0, 1, 4, 5]
+    assert sorted(numbers(lines("message", "describe", "order-7")[0])) == [0, 1, 2, 3, 4, 5]
+    assert numbers(lines("message", "describe", f"{2:032X}")[0]) == [2]
+    assert "id or key order-8" in admin("message", "describe", "T", "order-8", want=1)
+
+
+def a_search_spans_topics(root):
+    start_one(root)
+    for condition in ["body"], ["--key", "order-7"]:
+        found, _ = lines("message", "find", "--all-topics", *condition)
+        assert sorted(numbers(found)) == [0, 1, 2, 3, 4, 5] and in_parts("--all-topics", *condition) == numbers(found), found
+    assert numbers(lines("message", "find", "--all-topics", "--id", found[0]["offsetMsgId"])[0]) == numbers(found[:1])
+    assert re.search(r"^U .* body 2$", admin("message", "find", "--all-topics", "body 2"), re.M)
+    assert "not both" in admin("message", "find", "T", "body", "--all-topics", want=1)
+    assert "topic is missing" in admin("message", "find", "--key", "order-7", want=1)
+
+
+def a_topic_is_covered_by_the_page_that_begins_it(root):
+    start_one(root)
+    api = Console(root).start().login()
+    first = until(lambda: (page := api.get("/messages", want=None, topic="U", key="order-7", limit=1)).get("rows") and page, "a hit")
+    second = api.get("/messages", topic="U", key="order-7", limit=1, next=first["next"])
+    assert [(page["covered"], page["left"], len(page["rows"])) for page in (first, second)] == [(1, 0, 1), (0, 0, 1)]
+
+
+if __name__ == "__main__":
+    sys.exit(run([(test.__name__, test) for test in (
+        verdicts_outlive_the_leader, a_key_names_all_its_messages, a_search_spans_topics,
+        a_topic_is_covered_by_the_page_that_begins_it)]))
