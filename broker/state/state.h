@@ -210,9 +210,12 @@ struct due {
     uint64_t due_ms; /* wall clock */
     uint64_t position;
     uint32_t size;
-    bool half;     /* a transaction that is not decided: its sender is asked then */
-    uint8_t level; /* of its delay; 0: it has a time of its own */
+    bool half;           /* a transaction that is not decided: its sender is asked then */
+    uint8_t level;       /* of its delay; 0: it has a time of its own */
+    uint16_t topic_hint; /* It is state_topic_hint of a delayed message's topic, or 0 if that is unknown. */
 };
+/* Returns a hash of the name that is never 0. Checkpoints store it. */
+uint16_t state_topic_hint(struct str topic);
 /* The first `max` of the agenda, earliest first; returns how many. */
 uint32_t state_agenda(const struct state *s, struct due *items, uint32_t max);
 /* The same from this time and position on, of `from`. */

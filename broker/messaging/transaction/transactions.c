@@ -9,6 +9,7 @@
 #include "broker/pipeline/clients/push.h"
 #include "broker/pipeline/message/parking.h"
 #include "broker/state/migration/migration.h"
+#include "broker/state/tables/given_up.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/protocol/codes.h"
@@ -243,21 +244,39 @@ void checks_ask(const struct checks *c)
     }
 }
 
+const char *const given_up_properties[] = {PROPERTY_CHECKS,      PROPERTY_HALF_OFFSET, PROPERTY_REASON,
+                                           PROPERTY_LAST_ANSWER, PROPERTY_TRACKED,     NULL};
+
+bool copy_is_tracked(const struct message *copy)
+{
+    return message_property(copy->properties, PROPERTY_TRACKED).len > 0;
+}
+
+bool copy_is_given_up(const struct state *state, const struct message *copy)
+{
+    int64_t queue_offset;
+    if (copy->position < state_migration(state)->position_base ||
+        !str_to_i64(message_property(copy->properties, PROPERTY_HALF_OFFSET), &queue_offset))
+        return false;
+    enum half_outcome outcome = state_outcome(state, (uint64_t)queue_offset);
+    return outcome == HALF_GIVEN_UP || (outcome == HALF_UNKNOWN && copy_is_tracked(copy) &&
+                                        given_up_is_resumable(state, copy->queue_offset));
+}
+
 /* Instead of what its sender may have written there. What is for people only is left out first if there is no room. */
 static struct str properties_given_up(const struct half *h, struct str properties, const char *reason,
-                                      const char *answer, uint8_t *text)
+                                      const char *answer, bool is_tracked, uint8_t *text)
 {
-    static const char *const ours[] = {PROPERTY_CHECKS, PROPERTY_HALF_OFFSET, PROPERTY_REASON,
-                                       PROPERTY_LAST_ANSWER, NULL};
     char more[256];
-    int needed = snprintf(more, sizeof more, PROPERTY_CHECKS "\1%u\2" PROPERTY_HALF_OFFSET "\1%llu\2",
-                          h->checks, (unsigned long long)h->queue_offset);
+    int needed =
+        snprintf(more, sizeof more, PROPERTY_CHECKS "\1%u\2" PROPERTY_HALF_OFFSET "\1%llu\2%s", h->checks,
+                 (unsigned long long)h->queue_offset, is_tracked ? PROPERTY_TRACKED "\1true\2" : "");
     int all = needed + snprintf(more + needed, sizeof more - (size_t)needed,
                                 PROPERTY_REASON "\1%s\2" PROPERTY_LAST_ANSWER "\1%s\2", reason, answer);
     const size_t lengths[] = {(size_t)all, (size_t)needed, 0};
     struct str out = {NULL, 0};
     for (size_t i = 0; i < 3 && !out.p; i++)
-        out = properties_with(properties, ours, (struct str){more, lengths[i]}, text);
+        out = properties_with(properties, given_up_properties, (struct str){more, lengths[i]}, text);
     return out;
 }
 
@@ -273,7 +292,8 @@ void half_give_up(const struct transactions *transactions, const struct half *h,
     if (answer != ANSWER_COMMIT)
         snprintf(reason, sizeof reason, "asked %u times, %s", h->checks,
                  half_is_hopeless(f, h, m) ? "never decided" : "and too many are undecided");
-    struct str properties = properties_given_up(h, m->properties, reason, answers[answer], text);
+    struct str properties = properties_given_up(h, m->properties, reason, answers[answer],
+                                                state_level(f->state) >= LEVEL_OWED, text);
     if (properties.p)
         m->properties = properties;
     m->topic = STR(TOPIC_GIVEN_UP);

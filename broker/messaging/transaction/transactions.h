@@ -42,6 +42,10 @@ struct transactions {
  * none, as far as the leader knows. */
 #define PROPERTY_REASON      "TRANSACTION_GIVEN_UP"
 #define PROPERTY_LAST_ANSWER "TRANSACTION_LAST_ANSWER"
+/* It marks a copy from LEVEL_OWED on, whose resumption is always recorded (broker/state/tables/given_up.h). */
+#define PROPERTY_TRACKED "TRANSACTION_TRACKED"
+/* All of these names, and then NULL. */
+extern const char *const given_up_properties[];
 
 struct front;
 
@@ -91,5 +95,9 @@ bool half_is_hopeless(const struct front *f, const struct half *h, const struct 
 /* Put it away: `m` is the half message. */
 void half_give_up(const struct transactions *transactions, const struct half *h, struct message *m,
                   proposed_fn done, void *ctx);
+/* Returns true if this message of TOPIC_GIVEN_UP has PROPERTY_TRACKED. */
+bool copy_is_tracked(const struct message *copy);
+/* Returns true if the transaction of such a message is given up now. `copy` needs its position and queue offset. */
+bool copy_is_given_up(const struct state *state, const struct message *copy);
 
 #endif

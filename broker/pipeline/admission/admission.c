@@ -20,6 +20,13 @@
 #define RETRY_MS            20u        /* for what no event announces: a leader, or a lease */
 #define TURN_MAX            256u       /* requests resumed, or strangers closed, in one turn of the loop */
 #define QUESTIONS_PER_STALE 5u         /* to the leader within aclStaleMs, so that some may fail */
+#define SIGNERS_MAX         16u /* A connection remembers so many of its users, the most recent ones. */
+
+/* A user who has signed a request on a connection. */
+struct signing_user {
+    char name[ACCOUNT_NAME_MAX + 1];
+    uint64_t signed_ms;
+};
 
 /* A client that a listener has reported. */
 struct guest {
@@ -28,6 +35,8 @@ struct guest {
     char user[ACCOUNT_NAME_MAX + 1]; /* who has signed the last heartbeat that passed ... */
     uint64_t edition;                /* ... and the edition of the accounts then */
     uint64_t next_key_edition; /* From this edition of the accounts on, its network thread needs a new key. */
+    struct signing_user *signers;
+    uint32_t signer_count;
     struct slot_holder slot;
     struct {
         bool is;
@@ -53,6 +62,7 @@ struct admission {
     struct judge *judge;
     bool enforces;
     struct guest *guests;
+    struct walks walks;
     TAILQ_HEAD(, guest) strangers, waiting; /* the oldest first */
     uint64_t waiting_bytes;
     const struct guest *resumed; /* its request has waited, and is being judged again */
@@ -67,6 +77,53 @@ static struct guest *find_guest(const struct admission *a, uint64_t handle_id)
     struct guest *g;
     HASH_FIND(hh, a->guests, &handle_id, sizeof handle_id, g);
     return g;
+}
+
+/* ---- the users of a connection ---- */
+
+static struct signing_user *find_signer(const struct guest *g, const char *user)
+{
+    for (uint32_t i = 0; i < g->signer_count; i++)
+        if (strcmp(g->signers[i].name, user) == 0)
+            return &g->signers[i];
+    return NULL;
+}
+
+static struct signing_user *make_room_for_signer(struct guest *g)
+{
+    if (g->signer_count < SIGNERS_MAX) {
+        g->signers = mem_resize(g->signers, g->signer_count + 1, sizeof *g->signers);
+        return &g->signers[g->signer_count++];
+    }
+    struct signing_user *oldest = g->signers;
+    for (uint32_t i = 1; i < g->signer_count; i++)
+        oldest = g->signers[i].signed_ms < oldest->signed_ms ? &g->signers[i] : oldest;
+    return oldest;
+}
+
+static void note_signer(const struct admission *a, struct guest *g, const char *user)
+{
+    struct signing_user *signer = find_signer(g, user);
+    if (!signer) {
+        signer = make_room_for_signer(g);
+        ENSURE(str_copy(str_of(user), signer->name, sizeof signer->name));
+    }
+    signer->signed_ms = loop_now_ms(a->f->loop);
+}
+
+void admission_walk_connections(struct admission *a, struct walk *w)
+{
+    walk_begin(&a->walks, w, a->guests, offsetof(struct guest, hh.next));
+}
+
+bool admission_next_connection(struct walk *w, const char *user, struct signed_connection *out)
+{
+    const struct guest *g = walk_next(w);
+    ENSURE(g);
+    const struct signing_user *signer = find_signer(g, user);
+    if (signer)
+        *out = (struct signed_connection){g->handle, g->peer, signer->signed_ms};
+    return signer != NULL;
 }
 
 /* ---- strangers ---- */
@@ -366,6 +423,9 @@ static bool admit(void *arg, struct dispatch *d, struct request *req, const stru
         judge_request_or_call(a->judge, req->cmd, peer, &v);
     if (v.finding == FOUND_ALLOWED || v.finding == FOUND_FORBIDDEN)
         end_strangeness(a, g);
+    if (v.user &&
+        peer == &g->peer) /* Another broker's connection is not that of the user for whom it speaks. */
+        note_signer(a, g, account_name(v.user));
     bool passes = false;
     if (!a->enforces || is_final(a, req->cmd, &v)) {
         tell_audit(a, req, row->name, &v);
@@ -556,7 +616,9 @@ void admission_on_close(struct admission *a, uint64_t handle_id)
     end_strangeness(a, g);
     buf_unref(end_waiting(a, g));
     slots_release(a->slots, &g->slot);
+    walks_leave(&a->walks, g);
     HASH_DEL(a->guests, g);
+    free(g->signers);
     free(g);
 }
 

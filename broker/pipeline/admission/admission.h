@@ -58,6 +58,17 @@ bool admission_group_may_read(const struct front *f, struct str group, struct st
  * connection needs no user, because rules are not enforced or its address is trusted. */
 const char *admission_user_of(const struct admission *a, uint64_t handle_id);
 
+/* A connection on which a user has signed a request. For gRPC it is a client's session. */
+struct signed_connection {
+    struct client_handle handle;
+    union addr peer;
+    uint64_t signed_ms; /* The loop time of the user's last request. */
+};
+/* Begins a walk through all connections. `a` is not NULL. */
+void admission_walk_connections(struct admission *a, struct walk *w);
+/* Takes the next connection of that walk, which must have one. Returns true and fills `out` if it is the user's. */
+bool admission_next_connection(struct walk *w, const char *user, struct signed_connection *out);
+
 /* Returns true if the credential among the fields of `request` proves the user of a gRPC call, or if none is needed.
  * The call's requests are still judged one by one. */
 bool admission_knows_caller(struct admission *a, const struct remoting_out *request, const union addr *peer);

@@ -333,6 +333,7 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
     m->c.version = who->version;
     m->c.grpc = who->grpc;
     m->c.addr = who->addr;
+    memcpy(m->c.user, who->user, sizeof m->c.user);
     m->c.seen_ms = k->seen_ms = loop_now_ms(c->loop);
     LIST_REMOVE(k, of_member);
     LIST_INSERT_HEAD(&m->links, k, of_member);

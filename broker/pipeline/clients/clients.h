@@ -21,6 +21,7 @@
 #include "broker/pipeline/clients/subscription.h"
 #include "broker/pipeline/config/settings.h"
 #include "broker/state/state.h"
+#include "common/auth/rules.h"
 #include "common/base/walk.h"
 #include "common/net/addr.h"
 #include "common/rpc/client_handle.h"
@@ -45,6 +46,7 @@ struct client {
     int32_t language, version; /* as in the header of its requests */
     bool grpc;                 /* It speaks gRPC, not remoting. */
     union addr addr;
+    char user[ACCOUNT_NAME_MAX + 1]; /* It has signed the heartbeat, and is empty if nobody has. */
     /* What this one consumer subscribes to. */
     char *wishes;           /* a JSON object of topics and expressions; NULL: not known, or too long */
     uint32_t wishes_digest; /* equal for equal subscriptions; 0: not known */

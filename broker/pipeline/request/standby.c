@@ -24,6 +24,8 @@ static bool changes_messages_or_progress(int32_t code)
     case CONSUMER_SEND_MSG_BACK:
     case END_TRANSACTION:
     case RESUME_CHECK_HALF_MESSAGE:
+    case TIMER_CANCEL:
+    case TRANSACTION_DECIDE:
     case POP_MESSAGE:
     case ACK_MESSAGE:
     case BATCH_ACK_MESSAGE:

@@ -10,6 +10,7 @@
 #include "broker/pipeline/message/parking.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/state/light/light.h"
+#include "broker/state/tables/given_up.h"
 #include "common/base/clock.h"
 
 #define OWN_LABEL_MAX (TOPIC_NAME_MAX + 32u)
@@ -216,6 +217,8 @@ void group_metrics_print(const struct front *f, struct stuck *stuck, const struc
     print_late(&p, now_ms);
     print_halves(&p);
     print_oldest(&p, now_ms);
+    print_one(&p, "ledgermq_given_up_transactions", "given-up transactions that wait for an operator",
+              METRIC_GAUGE, given_up_count(p.state));
     print_totals(&p);
     print_light_queues(&p);
     print_one(&p, "ledgermq_stuck_queues", "queues on which a consumer group has not moved for queueStuckMs",

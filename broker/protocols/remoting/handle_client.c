@@ -28,6 +28,7 @@ static bool read_client(struct request *req, struct str id, struct client *who)
                            .language = req->cmd->language,
                            .version = req->cmd->version,
                            .addr = req->client};
+    (void)str_copy(req->identity.user, who->user, sizeof who->user);
     if (client_id_shorten(id, who->id))
         return true;
     reply_code(&req->reply, RC_INVALID_PARAMETER, "clientID is missing, over %u bytes or has a NUL in it",

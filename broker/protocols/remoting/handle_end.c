@@ -8,6 +8,8 @@
  * RocketMQ's clients do not wait for an answer. Ours do: "ok" means that the decision is on the disks of a majority.
  * The first decision counts; one that repeats it is answered like it, a contrary one is refused.
  */
+#include "broker/protocols/remoting/handle_end.h"
+
 #include <stdio.h>
 
 #include "broker/cluster/static/static.h"
@@ -186,6 +188,18 @@ static void fetch_half(struct pending *p, const struct half *h, enum half_outcom
     *d = (struct decision){p, h->position, h->queue_offset, outcome, was_asked};
     (void)str_copy(message_id, d->message_id, message_id.len + 1);
     fetch_message(f->state, f->store, h->position, on_fetched, d);
+}
+
+void handle_end_decide(struct pending *p, uint64_t position, uint64_t queue_offset, enum half_outcome outcome)
+{
+    const struct front *f = p->context;
+    const struct half *h = state_half(f->state, position);
+    if (h && h->queue_offset == queue_offset) {
+        ENSURE(outcome == HALF_COMMITTED || outcome == HALF_ROLLED_BACK);
+        fetch_half(p, h, outcome, false, STR(""));
+    } else {
+        answer_decided(p, queue_offset, outcome);
+    }
 }
 
 /* ---- the request ---- */

@@ -1,6 +1,8 @@
 /*
  * handle_recall.c - take back a message that is not delivered yet (370). Follows RocketMQ's RecallMessageProcessor, but
  * until the message is really delivered, and a request that is repeated is answered like the first.
+ *
+ * TIMER_CANCEL is the same for an operator: it needs another right, is always audited, and ignores recallMessageEnable.
  */
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/delay/recall.h"
@@ -86,7 +88,7 @@ void handle_recall(struct request *req)
     struct recall_handle h;
     char text[RECALL_TEXT_MAX];
     int rc = recall_handle_read(remoting_str(req->cmd, "recallHandle"), text, &h);
-    if (!f->settings->recall)
+    if (req->cmd->code == RECALL_MESSAGE && !f->settings->recall)
         reply_code(&req->reply, RC_NO_PERMISSION, "recallMessageEnable is false");
     else if (!state_topic(f->state, topic))
         reply_code(&req->reply, RC_TOPIC_NOT_EXIST, "topic %.*s does not exist", (int)topic.len, topic.p);

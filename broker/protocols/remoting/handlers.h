@@ -115,6 +115,10 @@ void handle_send_back(struct request *req); /* 36 */
 void handle_end_transaction(struct request *req); /* 37 */
 /* handle_resume.c */
 void handle_resume_check(struct request *req); /* 323 */
+void handle_transaction_decide(struct request *req);
+
+/* handle_user_connections.c */
+void handle_user_connections(struct request *req);
 /* handle_transactions.c: our own verbs for mqadmin */
 void handle_transaction_list(struct request *req);   /* TRANSACTION_LIST */
 void handle_transaction_status(struct request *req); /* TRANSACTION_STATUS */

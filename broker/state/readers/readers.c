@@ -7,6 +7,7 @@
 #include "broker/state/internal.h"
 #include "broker/state/light/light.h"
 #include "broker/state/readers/claim_marks.h"
+#include "broker/state/tables/given_up.h"
 
 #define RECORD_MAX (8 + 4 + 4 + READER_KEY_MAX + 8 + 8 + 8 + 1 + 8 * READER_QUEUES_MAX)
 #define HAS_START \
@@ -320,10 +321,13 @@ static void release_kept(struct state *s, uint32_t topic_uid, uint64_t number, d
     if (!is_valid(s, &id))
         return;
     struct known_reader *mark = find(s, &id);
-    if (!mark && HASH_COUNT(s->readers.rows) >= READER_ROWS_MAX)
+    if (!mark && HASH_COUNT(s->readers.rows) >= READER_ROWS_MAX) {
         refuse(s, RC_SYSTEM_ERROR, "%u readers are known, and no more fit", READER_ROWS_MAX);
-    else
-        renew(s, mark ? mark : add(s, &id, number), position);
+        return;
+    }
+    renew(s, mark ? mark : add(s, &id, number), position);
+    if (state_topic_by_uid(s, topic_uid) == state_topic(s, STR(TOPIC_GIVEN_UP)))
+        given_up_record_release(s);
 }
 
 static void change_start(struct state *s, const struct reader_id *id, const change_command *change,

@@ -12,7 +12,8 @@
  *
  * The rows do not name their topics, but an ordered topic's keys must not move while one of its messages waits
  * (resizes.h). So from LEVEL_OWED on, a second table has the time at which each topic's last message is due. That time
- * only rises: it may be too late after a recall, but is never too early.
+ * only rises: it may be too late after a recall, but is never too early. From that level on, a row also has a hash of
+ * its topic's name, so that a listing of one topic need not read the messages of all.
  */
 #include "broker/state/internal.h"
 #include "broker/state/tables/resizes.h"
@@ -24,13 +25,26 @@ static uint8_t level_of(const struct message *m)
     return has_level ? (uint8_t)(m->queue_id + 1) : 0;
 }
 
+uint16_t state_topic_hint(struct str topic)
+{
+    return (uint16_t)((uint32_t)message_tag_hash(topic) % UINT16_MAX + 1);
+}
+
+static uint16_t hint_of(const struct state *s, const struct message *m)
+{
+    return s->level >= LEVEL_OWED ? state_topic_hint(message_property(m->properties, PROP_REAL_TOPIC)) : 0;
+}
+
 static void row_put(struct state *s, const struct due *d)
 {
-    uint8_t fields[5];
-    put_le32(fields, d->size);
-    fields[4] = d->level;
+    uint8_t fields[7];
+    struct wr w = wr_of(fields, sizeof fields);
+    wr_le32(&w, d->size);
+    wr_u8(&w, d->level);
+    if (d->topic_hint != 0)
+        wr_le16(&w, d->topic_hint);
     struct key key = key_of_due(agenda_table.letter, d->due_ms, d->position);
-    delta_put(&s->delta, &key, fields, sizeof fields);
+    delta_put(&s->delta, &key, fields, (size_t)(w.p - fields));
 }
 
 /* False: the row is gone already, or is one of a transaction, which only halves.c takes. */
@@ -115,6 +129,7 @@ bool agenda_park(struct state *s, const struct entry *e, struct due *d)
     d->position = e->messages_pos;
     d->size = m.total_size;
     d->level = level_of(&m);
+    d->topic_hint = d->half ? 0 : hint_of(s, &m);
     s->waiting[d->level] += d->half ? 0 : 1;
     store(s, e, &m, t);
     bool fresh = timeline_add(&s->agenda, d);
@@ -245,6 +260,7 @@ static bool row_restore(struct state *s, const struct due *d)
 void agenda_import(struct state *s, const struct message *m, uint64_t position, uint64_t due_ms)
 {
     struct due d = {.due_ms = due_ms, .position = position, .size = m->total_size, .level = level_of(m)};
+    d.topic_hint = hint_of(s, m);
     ENSURE(row_restore(s, &d));
     row_put(s, &d);
 }
@@ -264,6 +280,7 @@ static int load(struct state *s, struct rd *key, struct rd *value)
     d.position = rd_be64(key);
     d.size = rd_le32(value);
     d.level = rd_u8(value);
+    d.topic_hint = rd_left(value) > 0 ? rd_le16(value) : 0;
     if (key->bad || rd_left(key) > 0 || value->bad || rd_left(value) > 0 || d.level > PARKING_LEVELS_MAX)
         return ERR_DAMAGED;
     return row_restore(s, &d) ? 0 : ERR_DAMAGED;
@@ -275,7 +292,7 @@ static uint64_t digest(const struct state *s)
     uint32_t block = 0, at = 0;
     for (const struct due *d; (d = timeline_next(&s->agenda, &block, &at));)
         sum += digest_u64(digest_u64(digest_u64(DIGEST_SEED, d->due_ms), d->position),
-                          (uint64_t)d->level << 32 | d->size);
+                          (uint64_t)d->topic_hint << 40 | (uint64_t)d->level << 32 | d->size);
     return sum;
 }
 

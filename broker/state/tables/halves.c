@@ -17,6 +17,8 @@
 #include "broker/state/tables/halves.h"
 
 #include "broker/state/internal.h"
+#include "broker/state/tables/dispositions.h"
+#include "broker/state/tables/given_up.h"
 
 /* Producers that have undecided transactions. */
 struct half_group {
@@ -71,7 +73,8 @@ static struct half_rec *half_add(struct state *s, const struct half *h, struct s
     s->half_count++;
     s->half_bytes += h->size;
     HASH_ADD(hh, *table_of(s, h->position), h.position, sizeof h->position, rec);
-    bool fresh = timeline_add(&s->half_order, &(struct due){0, h->position, h->size, true, 0});
+    bool fresh =
+        timeline_add(&s->half_order, &(struct due){.position = h->position, .size = h->size, .half = true});
     ENSURE(fresh);
     return rec;
 }
@@ -149,6 +152,12 @@ static void flush(struct state *s)
         half_write(s, TAILQ_FIRST(&s->halves_fresh));
 }
 
+static bool add_to_agenda(struct state *s, const struct half *h)
+{
+    struct due row = {.due_ms = h->due_ms, .position = h->position, .size = h->size, .half = true};
+    return timeline_add(&s->agenda, &row);
+}
+
 /* The agenda's row moves with it. */
 static void half_due(struct state *s, struct half_rec *rec, uint64_t due_ms)
 {
@@ -180,7 +189,7 @@ bool halves_have_room(const struct state *s, struct str group, uint32_t count)
 
 void half_import(struct state *s, const struct half *h, struct str group)
 {
-    ENSURE(timeline_add(&s->agenda, &(struct due){h->due_ms, h->position, h->size, true, 0}));
+    ENSURE(add_to_agenda(s, h));
     needed_add(s, h->position);
     half_write_later(s, half_add(s, h, group));
 }
@@ -295,6 +304,31 @@ static void apply_end(struct state *s, const struct entry *e, const ProtobufCMes
     half_remove(s, rec);
 }
 
+static bool names_copy(const struct state *s, const Ledgermq__Command__HalfResume *cmd)
+{
+    return s->level >= LEVEL_OWED && cmd->copy_end > 0;
+}
+
+/* Returns false, and refuses, unless the transaction is given up. A tracked copy that was never resumed proves that
+ * even when the outcome is forgotten. */
+static bool may_resume(struct state *s, const Ledgermq__Command__HalfResume *cmd)
+{
+    const char *why;
+    int32_t code = state_decided(s, cmd->queue_offset, HALF_GIVEN_UP, &why);
+    bool has_copy = names_copy(s, cmd),
+         is_resumable = has_copy && given_up_is_resumable(s, cmd->copy_end - 1);
+    bool is_proven = is_resumable && cmd->is_tracked && state_outcome(s, cmd->queue_offset) == HALF_UNKNOWN;
+    if (half_find(s, cmd->position))
+        refuse(s, RC_ILLEGAL_OPERATION, "the transaction is undecided, and its producers are asked");
+    else if (code != 0 && !is_proven)
+        refuse(s, code, "%s", why);
+    else if (has_copy && !is_resumable)
+        refuse(s, RC_SYSTEM_BUSY, "the transaction was resumed and given up again meanwhile: try again");
+    else if (has_copy && !dispositions_have_room(s, 1))
+        refuse(s, RC_SYSTEM_BUSY, "too many records of skipped, resent and discarded messages are kept");
+    return s->result.code == 0;
+}
+
 static void resume(struct state *s, const Ledgermq__Command__HalfResume *cmd)
 {
     struct half h = {.position = cmd->position,
@@ -303,26 +337,17 @@ static void resume(struct state *s, const Ledgermq__Command__HalfResume *cmd)
                      .queue_offset = cmd->queue_offset,
                      .size = cmd->size};
     struct str group = str_of(cmd->group);
-    const char *why;
-    int32_t code = state_decided(s, h.queue_offset, HALF_GIVEN_UP, &why);
-    if (half_find(s, h.position)) {
-        refuse(s, RC_ILLEGAL_OPERATION, "the transaction is undecided, and its producers are asked");
+    if (!may_resume(s, cmd) || !has_room(s, group))
         return;
-    }
-    if (code != 0) {
-        refuse(s, code, "%s", why);
-        return;
-    }
-    if (!has_room(s, group))
-        return;
-    if (s->agenda.count >= s->limits->agenda ||
-        !timeline_add(&s->agenda, &(struct due){h.due_ms, h.position, h.size, true, 0})) {
+    if (s->agenda.count >= s->limits->agenda || !add_to_agenda(s, &h)) {
         refuse(s, RC_SYSTEM_BUSY, "%u messages wait for their time already", s->agenda.count);
         return;
     }
     needed_add(s, h.position);
     half_write_later(s, half_add(s, &h, group));
     outcome_set(s, h.queue_offset, HALF_UNKNOWN);
+    if (names_copy(s, cmd))
+        given_up_record_resume(s, cmd->copy_end - 1);
 }
 
 static void apply_resume(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
@@ -379,7 +404,7 @@ static int load(struct state *s, struct rd *key, struct rd *value)
         return ERR_DAMAGED;
     half_add(s, &h, group);
     needed_add(s, h.position);
-    return timeline_add(&s->agenda, &(struct due){h.due_ms, h.position, h.size, true, 0}) ? 0 : ERR_DAMAGED;
+    return add_to_agenda(s, &h) ? 0 : ERR_DAMAGED;
 }
 
 static uint64_t digest(const struct state *s)

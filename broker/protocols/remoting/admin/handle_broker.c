@@ -18,6 +18,7 @@
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/catalogue/names.h"
+#include "broker/state/tables/given_up.h"
 #include "broker/storage/retention/disk_space.h"
 #include "broker/storage/retention/retention.h"
 #include "common/base/clock.h"
@@ -199,8 +200,12 @@ static void kv_vitals(struct jw *w, const struct report_handlers *handlers)
     jw_put_u64_text(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
     jw_put_cstr(w, "diskFull", disk_space_is_short(handlers->disk_space, &why) ? why : "");
     kv_silent_nameservers(w, f);
-    if (gate_role(f->gate)->serving)
-        kv_absent_topics(w, f);
+    if (!gate_role(f->gate)->serving)
+        return;
+    kv_absent_topics(w, f);
+    char count[24];
+    snprintf(count, sizeof count, "%llu", (unsigned long long)given_up_count(f->state));
+    jw_put_cstr(w, "givenUpTransactions", count);
 }
 
 /* RocketMQ's tools fail without these keys. What they count does not exist here, or is not measured. */

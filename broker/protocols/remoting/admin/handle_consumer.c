@@ -28,6 +28,8 @@ static void write_client(struct jw *w, const char *address_key, const struct cli
     jw_put_cstr(w, "language", release_language(c->language));
     if (c->grpc)
         jw_put_cstr(w, "protocol", "grpc");
+    if (c->user[0])
+        jw_put_cstr(w, "user", c->user);
     jw_put_i64(w, "version", c->version);
 }
 
@@ -122,12 +124,14 @@ void handle_consumer_connections(struct request *req)
  * the others (PRODUCER_MEMBERS), and each answers with rows: group and client id, each behind a byte with its length;
  * then address u32, port u16, language u32, version u32, big-endian. An address of 0 is followed by the 16 bytes of
  * an IPv6 address. A row ends with a byte that is 1 for a gRPC client. Release 0.8.0 writes and reads the last two only
- * if request and answer have FIELD_IPV6 and FIELD_GRPC. */
-#define FIELD_IPV6 "ipv6"
+ * if request and answer have FIELD_IPV6 and FIELD_GRPC. If both have FIELD_USERS, the user follows, behind a byte with
+ * its length. */
+#define FIELD_IPV6  "ipv6"
+#define FIELD_USERS "users"
 
-static void write_member(struct bld *out, const char *group, const struct client *c)
+static void write_member(struct bld *out, const char *group, const struct client *c, bool has_user)
 {
-    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + 33];
+    uint8_t row[PRODUCER_GROUP_MAX + CLIENT_ID_MAX + ACCOUNT_NAME_MAX + 34];
     struct wr w = wr_of(row, sizeof row);
     wr_u8(&w, (uint8_t)strlen(group));
     wr_bytes(&w, group, strlen(group));
@@ -141,10 +145,14 @@ static void write_member(struct bld *out, const char *group, const struct client
     wr_be32(&w, (uint32_t)c->language);
     wr_be32(&w, (uint32_t)c->version);
     wr_u8(&w, c->grpc);
+    if (has_user) {
+        wr_u8(&w, (uint8_t)strlen(c->user));
+        wr_bytes(&w, c->user, strlen(c->user));
+    }
     bld_bytes(out, row, (size_t)(w.p - row));
 }
 
-static bool read_member(struct rd *r, struct str *group, struct client *c)
+static bool read_member(struct rd *r, bool has_user, struct str *group, struct client *c)
 {
     *group = rd_str(r, rd_u8(r));
     struct str id = rd_str(r, rd_u8(r));
@@ -156,13 +164,16 @@ static bool read_member(struct rd *r, struct str *group, struct client *c)
     c->language = (int32_t)rd_be32(r);
     c->version = (int32_t)rd_be32(r);
     c->grpc = rd_u8(r) == 1;
-    return !r->bad && id.len > 0 && str_copy(id, c->id, sizeof c->id);
+    struct str user = has_user ? rd_str(r, rd_u8(r)) : STR("");
+    return !r->bad && id.len > 0 && str_copy(id, c->id, sizeof c->id) &&
+           str_copy(user, c->user, sizeof c->user);
 }
 
 void handle_producer_members(struct request *req)
 {
     const struct front *f = req->context;
     struct str only = remoting_str(req->cmd, "producerGroup");
+    bool has_users = str_is(remoting_str(req->cmd, FIELD_USERS), "true");
     struct bld body = bld_of(FRONT_BODY_MAX);
     struct walk groups, members;
     clients_walk_groups(f->clients, CLIENT_PRODUCER, &groups);
@@ -171,7 +182,7 @@ void handle_producer_members(struct request *req)
     for (uint32_t told = 0; g && told < MEMBERS_TOLD_MAX; g = only.len ? NULL : walk_next(&groups)) {
         clients_walk_members(f->clients, g, &members);
         for (; walk_peek(&members) && told < MEMBERS_TOLD_MAX; told++)
-            write_member(&body, g->name, walk_next(&members));
+            write_member(&body, g->name, walk_next(&members), has_users);
         walk_end(&members);
     }
     walk_end(&groups);
@@ -179,6 +190,7 @@ void handle_producer_members(struct request *req)
     reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
     remoting_put_bool(&out, FIELD_IPV6, true);
     remoting_put_bool(&out, FIELD_GRPC, true);
+    remoting_put_bool(&out, FIELD_USERS, has_users);
     reply_out(&req->reply, &out, bld_take(&body)); /* MEMBERS_TOLD_MAX rows always fit. */
 }
 
@@ -203,9 +215,10 @@ static bool on_members(void *ctx, const struct remoting_cmd *answer)
         return false;
     }
     struct rd rows = rd_of(answer->body.p, answer->body.len);
+    bool has_users = str_is(remoting_str(answer, FIELD_USERS), "true");
     struct client c = {0};
     struct str group;
-    for (uint32_t i = 0; i < MEMBERS_TOLD_MAX && read_member(&rows, &group, &c); i++) {
+    for (uint32_t i = 0; i < MEMBERS_TOLD_MAX && read_member(&rows, has_users, &group, &c); i++) {
         const struct client_group *here = clients_group(p->answer.f->clients, CLIENT_PRODUCER, group);
         if (!here || !clients_member(here, str_of(c.id)))
             (void)clients_join(p->others, CLIENT_PRODUCER, group, &c);
@@ -228,6 +241,7 @@ static void find_producers(const struct client_handlers *handlers, const struct 
     remoting_request(&out, REMOTING_JSON, PRODUCER_MEMBERS, 0, false);
     remoting_put_bool(&out, FIELD_IPV6, true);
     remoting_put_bool(&out, FIELD_GRPC, true);
+    remoting_put_bool(&out, FIELD_USERS, true);
     remoting_put_str(&out, "producerGroup", str_of(p->group));
     around_ask(f, &out, (struct str){NULL, 0}, ASK_REPLICA_MS, on_members, p);
 }

@@ -1,6 +1,6 @@
 /*
  * handle_transactions.c - which transactions are undecided (TRANSACTION_LIST), and what became of one
- * (TRANSACTION_STATUS). These are not RocketMQ's requests: `mqadmin txList` and `mqadmin txStatus` send them.
+ * (TRANSACTION_STATUS). These are not RocketMQ's requests: `mqadmin reconcile` and `mqadmin tx status` send them.
  *
  * A list has the oldest first, and at most LIST_MAX; who wants more asks again with `from`. What the broker does not
  * know by heart, such as the topic, is in the half message (VIEW_MESSAGE_BY_ID).

@@ -10,9 +10,9 @@
 static bool is_beyond_rules(const struct dispatch_row *row)
 {
     static const int32_t codes[] = {
-        RAFT_MEMBERS,          BACKUP,           BACKUP_EXPORT,     DRAIN_CHANGE,
-        UPDATE_NAMESRV_CONFIG, MIGRATION_CHANGE, MIGRATION_APPEND,  MIGRATION_PENDING,
-        UPDATE_QUOTA,          RAFT_SWITCH_SITE, RAFT_PROMOTE_SITE, CLUSTER_JOIN};
+        RAFT_MEMBERS,      BACKUP,           BACKUP_EXPORT,     DRAIN_CHANGE, UPDATE_NAMESRV_CONFIG,
+        MIGRATION_CHANGE,  MIGRATION_APPEND, MIGRATION_PENDING, UPDATE_QUOTA, RAFT_SWITCH_SITE,
+        RAFT_PROMOTE_SITE, CLUSTER_JOIN,     USER_CONNECTIONS};
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++)
         if (row->code == codes[i])
             return true;

@@ -18,7 +18,7 @@ static struct due park(uint64_t due_ms)
     struct message m;
     uint32_t at = CARRYING_HEAD + get_le32(e.data);
     ck_assert_int_eq(message_decode(e.data + at, e.len - at, true, &m), 0);
-    return (struct due){due_ms, begin + at, m.total_size, false, 0};
+    return (struct due){due_ms, begin + at, m.total_size, false, 0, 0};
 }
 
 /* `e` becomes the entry that delivers two rows. */

@@ -40,7 +40,7 @@ static struct due put(uint64_t due_ms, bool half)
         entry_carry(&e, CMD_MESSAGE_LATER, &later, WAITS, 0, "x");
     rig.position += FAR;
     uint32_t at = entry_messages_at(&e);
-    struct due d = {due_ms, rig.position + at, e.len - at, half, 0};
+    struct due d = {due_ms, rig.position + at, e.len - at, half, 0, 0};
     ck_assert_int_eq(apply(), 0);
     return d;
 }

@@ -5,6 +5,8 @@
 #define RIG_MODULES MODULE_deliver, MODULE_send_handlers
 #include "broker/pipeline/message/parking.h"
 #include "broker/pipeline/replica/level.h"
+#include "broker/state/internal.h"
+#include "broker/state/tables/given_up.h"
 #include "tests/lib/hang_guard.h"
 #include "tests/unit/broker/process/rig.h"
 
@@ -160,6 +162,91 @@ START_TEST(given_up_and_asked_for_again)
     rig_expect(5, RC_SUCCESS);
     expect_outcome(&half, "COMMITTED");
     ck_assert_int_eq(resume(copy), RC_ILLEGAL_OPERATION);
+    ck_assert_uint_eq(given_up_count(rig.f.state), 0); /* The old copy's id has settled the new copy. */
+}
+END_TEST
+
+static void ask_decision(int32_t opaque, const struct place *p, const char *decision)
+{
+    rig_again(opaque);
+    rig_ask(opaque, TRANSACTION_DECIDE, "topic", "T", "commitLogOffset", p->position, "tranStateTableOffset",
+            p->offset, "decision", decision);
+}
+
+static int32_t decide(const struct place *p, const char *decision)
+{
+    ask_decision(8, p, decision);
+    rig_settle();
+    return rig_answer(8)->code;
+}
+
+/* Gives the first transaction up. `copy` names it by its copy. */
+static struct place give_up_one(struct place *copy)
+{
+    rig.settings.check_first_ms = rig.settings.check_interval_ms = 1;
+    rig.settings.check_max = GIVE_UP_UNASKED;
+    struct place half = *copy = send_half("a");
+    wait_until_given_up(1);
+    rig.settings.check_max = 15;
+    struct index_row row;
+    uint32_t n;
+    ck_assert_int_eq(state_rows(rig.f.state, STR(TOPIC_GIVEN_UP), 0, 0, 1, &row, &n), 0);
+    snprintf(copy->position, sizeof copy->position, "%llu", (unsigned long long)row.position);
+    return half;
+}
+
+/* The loop chooses the feature level, whether the copy or the half message is named, and who comes first. */
+START_TEST(of_two_operators_one_decides)
+{
+    bool is_old = _i & 1, commits_first = _i & 4;
+    if (is_old) {
+        rig_end();
+        rig_begin_at(LEVEL_BASELINE);
+    }
+    struct place copy, half = give_up_one(&copy);
+    const struct place *named = _i & 2 ? &copy : &half;
+    ck_assert_uint_eq(given_up_count(rig.f.state), !is_old);
+    ask_decision(5, named, commits_first ? "commit" : "rollback");
+    ask_decision(6, named, commits_first ? "rollback" : "commit");
+    rig_settle();
+    rig_expect(5, RC_SUCCESS);
+    rig_expect(6, RC_ILLEGAL_OPERATION);
+    ck_assert_int_eq(decide(named, commits_first ? "commit" : "rollback"), RC_SUCCESS);
+    ck_assert_int_eq(decide(named, "resume"), RC_ILLEGAL_OPERATION);
+    ck_assert_uint_eq(rig_end_of("T", 2), commits_first);
+    ck_assert_uint_eq(given_up_count(rig.f.state), 0);
+}
+END_TEST
+
+static void forget_outcomes(uint64_t round)
+{
+    outcome_set(rig.f.state, round * 20'000'000, HALF_COMMITTED);
+    ck_assert_int_eq(state_outcome(rig.f.state, 0), HALF_UNKNOWN);
+}
+
+START_TEST(a_given_up_transaction_outlives_its_outcome)
+{
+    struct place copy;
+    give_up_one(&copy);
+    forget_outcomes(1);
+    ck_assert_int_eq(decide(&copy, "commit"), RC_SUCCESS);
+    forget_outcomes(2);
+    ck_assert_int_ne(decide(&copy, "commit"), RC_SUCCESS);
+    ck_assert_int_ne(decide(&copy, "resume"), RC_SUCCESS);
+    ck_assert_uint_eq(rig_end_of("T", 2), 1);
+    ck_assert_uint_eq(state_half_count(rig.f.state), 0);
+}
+END_TEST
+
+START_TEST(a_decision_names_the_right_topic)
+{
+    struct place half = send_half("a");
+    rig_ask(5, TRANSACTION_DECIDE, "topic", "Other", "commitLogOffset", half.position, "tranStateTableOffset",
+            half.offset, "decision", "rollback");
+    rig_settle();
+    rig_expect(5, RC_INVALID_PARAMETER);
+    ck_assert_int_eq(decide(&half, "abort"), RC_INVALID_PARAMETER);
+    expect_outcome(&half, "UNDECIDED");
 }
 END_TEST
 
@@ -221,6 +308,9 @@ int main(void)
     tcase_add_test(t, the_oldest_first_and_each_once);
     tcase_add_test(t, how_one_ended);
     tcase_add_test(t, given_up_and_asked_for_again);
+    tcase_add_loop_test(t, of_two_operators_one_decides, 0, 8);
+    tcase_add_test(t, a_given_up_transaction_outlives_its_outcome);
+    tcase_add_test(t, a_decision_names_the_right_topic);
     tcase_add_test(t, what_cannot_be_resumed);
     tcase_add_loop_test(t, malformed_requests, 0, MALFORMED);
     tcase_add_test(t, a_group_name_that_is_too_long);
