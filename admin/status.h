@@ -65,6 +65,7 @@
     FIELD(int64_t, pulls_sent_back, table, "pullsSentBack") \
     FIELD(int64_t, last_backup_ms, table, "lastBackupTime") \
     FIELD(int64_t, catalogue_differences, table, "catalogueDifferences") \
+    FIELD(int64_t, given_up_transactions, table, "givenUpTransactions") \
     FIELD(struct str, absent_topics, table, VITALS_ABSENT_TOPICS) \
     FIELD(struct str, silent_nameservers, table, VITALS_SILENT_NAMESERVERS) \
     FIELD(struct str, members_not_current, table, "membersNotCurrent") \

@@ -53,9 +53,13 @@ static void add_with_text(const struct exam *e, enum doctor_check check, enum do
     doctor_set_text(doctor_report_add(e->report, check, severity, at), name, text);
 }
 
+/* Reports a server that has not answered. An expired certificate, ours or its own, needs a remedy of its own. */
 static void add_with_cause(const struct exam *e, enum doctor_check check, enum doctor_severity severity,
                            const struct doctor_place *at, const struct server_facts *s)
 {
+    if (strstr(s->cause.text,
+               "certificate has expired")) /* These are the words of common/tls/tls_stream.c. */
+        check = CHECK_CERTIFICATE_REJECTED;
     add_with_text(e, check, severity, at, "cause", str_of(s->cause.text));
 }
 
@@ -310,6 +314,9 @@ static void check_replica(const struct exam *e, const struct group_facts *g, uin
     if (status == doctor_leader_of(g) && is_recent(e, info, info->history_changed_ms, DAY_MS))
         doctor_set_number(doctor_report_add(e->report, CHECK_HISTORY_CHANGED, DOCTOR_WARNING, &at), "n",
                           info->pulls_sent_back);
+    if (info->given_up_transactions > 0)
+        doctor_set_number(doctor_report_add(e->report, CHECK_TRANSACTIONS_GIVEN_UP, DOCTOR_WARNING, &at), "n",
+                          info->given_up_transactions);
     check_disk(e, info, &at);
     check_retention(e, info, &at);
     doctor_owed_check(info, now_at(e, info), &at, e->report);

@@ -8,6 +8,7 @@ static bool explains_missing_facts(enum doctor_check check)
     switch (check) {
     case CHECK_NAMESERVER_DOWN:
     case CHECK_DENIED:
+    case CHECK_CERTIFICATE_REJECTED:
     case CHECK_ADDRESS_UNREACHABLE:
     case CHECK_GROUP_ADDRESS_UNREACHABLE:
     case CHECK_WRONG_REPLICA:

@@ -46,6 +46,7 @@ WORDS = {  # zh, en
     "openReplicaPort": ("副本端口未设防", "the port for replicas is open to anybody"),
     "clearText": ("未加密", "clients may connect without TLS"),
     "certificateExpires": ("证书即将过期", "certificate expires soon"),
+    "transactionsGivenUp": ("已放弃的事务等待处理", "given-up transactions wait for an operator"),
     "auditFailing": ("审计日志无法写入", "audit trail cannot be written"),
     "certificateNotReloaded": ("新证书未生效", "new certificate is refused"),
     "brokerDown": ("Broker 无响应", "broker is down"),

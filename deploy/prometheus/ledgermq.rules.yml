@@ -173,9 +173,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.broker }} cannot deliver some messages'
-          description: 'The leader''s log names group, message and cause. mqadmin backlog shows whether a queue waits for one of them.'
+          description: 'The leader''s log names group, message and cause. mqadmin group lag shows whether a queue waits for one of them.'
           summary_zh: '{{ $labels.broker }} 无法投递部分消息'
-          description_zh: '主节点日志记录了消费组、消息和原因。mqadmin backlog 会显示是否有队列因此受阻。'
+          description_zh: '主节点日志记录了消费组、消息和原因。mqadmin group lag 会显示是否有队列因此受阻。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: ConsumerGone
@@ -244,15 +244,26 @@ groups:
           description_zh: '查明消费失败的原因，修复后重发这些消息。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/dead-letters'
 
+      - alert: DeadLettersWait
+        expr: 'sum by (cluster, consumer_group) (ledgermq_dead_letters_waiting) > 0'
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.consumer_group }} has {{ $value | humanize }} dead letters that wait'
+          description: 'mqadmin dlq list shows them. Return them with dlq resend, or give them up with dlq discard.'
+          summary_zh: '{{ $labels.consumer_group }} 有 {{ $value | humanize }} 条死信等待处理'
+          description_zh: '用 mqadmin dlq list 查看，再用 dlq resend 重发，或用 dlq discard 放弃。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/dead-letters'
+
       - alert: SpoolAwaitsGroup
         expr: 'max by (cluster, topic, consumer_group) (ledgermq_awaited_by_spool) > 0'
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.consumer_group }} / {{ $labels.topic }}: a producer''s spool holds back messages until this group has consumed the older ones'
-          description: 'The topic''s queues have changed. Let the group consume. If it is gone for good, run mqadmin deleteSubGroup -r true.'
+          description: 'The topic''s queues have changed. Let the group consume. If it is gone for good, run mqadmin group delete.'
           summary_zh: '{{ $labels.consumer_group }} / {{ $labels.topic }}：生产者的本地缓存暂扣了消息，等待该消费组消费完更早的消息'
-          description_zh: '该主题的队列已变更。请让该消费组继续消费；如果它已废弃，请运行 mqadmin deleteSubGroup -r true。'
+          description_zh: '该主题的队列已变更。请让该消费组继续消费；如果它已废弃，请运行 mqadmin group delete。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/groups/{{ $labels.consumer_group | urlquery }}'
 
       - alert: DiskFullSoon
@@ -418,6 +429,17 @@ groups:
           description: 'The producers'' error says why: a full disk, no permission to write, overload, or a bad message.'
           summary_zh: '{{ $labels.broker }} 正在拒绝消息'
           description_zh: '生产者收到的错误会说明原因：磁盘已满、没有写权限、过载或消息不合法。'
+          console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
+
+      - alert: TransactionsGivenUp
+        expr: 'max by (cluster, broker) (ledgermq_given_up_transactions) > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.broker }} has {{ $value }} given-up transactions'
+          description: 'mqadmin tx list --givenUp names them. End each with tx commit or tx rollback, or ask its producer again with tx resume.'
+          summary_zh: '{{ $labels.broker }} 有 {{ $value }} 个已放弃的事务'
+          description_zh: '用 mqadmin tx list --givenUp 查看，再逐个执行 tx commit 或 tx rollback，或用 tx resume 重新回查。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/cluster'
 
       - alert: QuotaRefusals

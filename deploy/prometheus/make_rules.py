@@ -206,8 +206,8 @@ def consumer_alerts(at):
         "DeliveriesFail", "critical", "0s", "/cluster",
         f"sum by (cluster, broker) (round(increase(ledgermq_delivery_failures_total[{at.flapping}]))) > {at.delivery_failures}",
         (f"{BROKER} cannot deliver some messages",
-         "The leader's log names group, message and cause. mqadmin backlog shows whether a queue waits for one of them."),
-        (f"{BROKER} 无法投递部分消息", "主节点日志记录了消费组、消息和原因。mqadmin backlog 会显示是否有队列因此受阻。"))
+         "The leader's log names group, message and cause. mqadmin group lag shows whether a queue waits for one of them."),
+        (f"{BROKER} 无法投递部分消息", "主节点日志记录了消费组、消息和原因。mqadmin group lag 会显示是否有队列因此受阻。"))
     yield Alert(
         "ConsumerGone", "critical", "2m", GROUP_PAGE, state("nobody"),
         (f"{READER}: messages wait and nobody consumes them", "Start the consumers. If the group is no longer used, delete it."),
@@ -230,12 +230,17 @@ def consumer_alerts(at):
         ("{{ $labels.consumer_group }} has new dead letters", "Find out why its consumers fail on them, mend that, and resend them."),
         ("{{ $labels.consumer_group }} 产生了新的死信", "查明消费失败的原因，修复后重发这些消息。"))
     yield Alert(
+        "DeadLettersWait", "warning", "1h", "/dead-letters", "sum by (cluster, consumer_group) (ledgermq_dead_letters_waiting) > 0",
+        ("{{ $labels.consumer_group }} has {{ $value | humanize }} dead letters that wait",
+         "mqadmin dlq list shows them. Return them with dlq resend, or give them up with dlq discard."),
+        ("{{ $labels.consumer_group }} 有 {{ $value | humanize }} 条死信等待处理", "用 mqadmin dlq list 查看，再用 dlq resend 重发，或用 dlq discard 放弃。"))
+    yield Alert(
         "SpoolAwaitsGroup", "critical", "2m", GROUP_PAGE,
         "max by (cluster, topic, consumer_group) (ledgermq_awaited_by_spool) > 0",
         (f"{READER}: a producer's spool holds back messages until this group has consumed the older ones",
-         "The topic's queues have changed. Let the group consume. If it is gone for good, run mqadmin deleteSubGroup -r true."),
+         "The topic's queues have changed. Let the group consume. If it is gone for good, run mqadmin group delete."),
         (f"{READER}：生产者的本地缓存暂扣了消息，等待该消费组消费完更早的消息",
-         "该主题的队列已变更。请让该消费组继续消费；如果它已废弃，请运行 mqadmin deleteSubGroup -r true。"))
+         "该主题的队列已变更。请让该消费组继续消费；如果它已废弃，请运行 mqadmin group delete。"))
 
 
 def disk_alerts(at):
@@ -330,6 +335,11 @@ def producer_alerts(at):
         "SendsRefused", "critical", "2m", "/cluster", f"sum by (cluster, broker) (rate(ledgermq_sends_refused_total[{at.moment}])) > 0",
         (f"{BROKER} refuses messages", "The producers' error says why: a full disk, no permission to write, overload, or a bad message."),
         (f"{BROKER} 正在拒绝消息", "生产者收到的错误会说明原因：磁盘已满、没有写权限、过载或消息不合法。"))
+    yield Alert(
+        "TransactionsGivenUp", "warning", "1m", "/cluster", "max by (cluster, broker) (ledgermq_given_up_transactions) > 0",
+        (f"{BROKER} has {{{{ $value }}}} given-up transactions",
+         "mqadmin tx list --givenUp names them. End each with tx commit or tx rollback, or ask its producer again with tx resume."),
+        (f"{BROKER} 有 {{{{ $value }}}} 个已放弃的事务", "用 mqadmin tx list --givenUp 查看，再逐个执行 tx commit 或 tx rollback，或用 tx resume 重新回查。"))
     refusals = (f"rate(ledgermq_quota_{kind}_refusals_total[{at.moment}])" for kind in ("rate", "connection"))
     yield Alert(
         "QuotaRefusals", "warning", "2m", "/cluster", f"sum by (cluster, broker) ({' + '.join(refusals)}) > 0",

@@ -66,7 +66,7 @@ def remedies(run, finding):
         for group in state.groups.values():
             group.is_retiring = True  # A restore can bring back a retirement that was cancelled.
         return [scaling.CancelRetirement(group=group) for group in state.groups]
-    if "mqadmin updateUser" in fix:
+    if "mqadmin user alter" in fix:
         return [step for user in state.users() for step in (access.SetPassword(user=user, password=PASSWORDS[0]),
                                                             access.SetRoles(user=user, role="none"),
                                                             access.SetUserStatus(user=user, status="enable", on="all"))]

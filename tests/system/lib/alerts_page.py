@@ -24,6 +24,7 @@ CONSOLE_PROBLEMS = {
     "BacklogHuge": ["backlogLarge"],
     "ConsumerGone": ["nobody"],
     "ConsumerStuck": ["stuck"],
+    "DeadLettersWait": ["deadLetters"],
     "DeliveriesFail": ["stuck"],
     "DiskCritical": ["diskHigh"],
     "GroupWithoutLeader": ["noLeader", "brokerDown"],

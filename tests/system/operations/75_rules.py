@@ -81,6 +81,8 @@ CASES = {
     "BacklogLarge": ({LAG + '{broker="a"}': fault(50_000, 50_001), LAG + '{broker="b"}': "50000+0x50"}, 25, 40),
     "BacklogHuge": ({LAG: fault(1_000_000, 1_000_001)}, 25, 40),
     "DeadLetters": ({"ledgermq_dead_letter_age_seconds": "_x20 0+60x20"}, 20, 30),
+    "DeadLettersWait": ({"ledgermq_dead_letters_waiting": "0+0x19 1+0x69 0+0x9"}, 80, 90),
+    "TransactionsGivenUp": ({"ledgermq_given_up_transactions": fault(0, 1)}, 21, 40),
     "SpoolAwaitsGroup": ({"ledgermq_awaited_by_spool": fault(0, 1)}, 22, 40),
     # One byte less a minute: from minute 21 on there is less than the 4,320 of three days.
     "DiskFullSoon": ({"ledgermq_disk_free_bytes": "4340.5-1x89 99999+0x9"}, 81, 95),
