@@ -2,7 +2,11 @@
 #include "admin/messages/waiting.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/param.h>
+
+#include "admin/messages/find.h"
+#include "common/base/mem.h"
 
 int waiting_list(struct site site, const struct route_broker *group, const char *topic, waiting_visit *visit,
                  void *arg, struct err *err)
@@ -22,6 +26,91 @@ int waiting_list(struct site site, const struct route_broker *group, const char 
         position = json_get_i64(json_root(page), "position", 0);
         json_free(page);
     }
+    return rc;
+}
+
+static void put_filter(struct remoting_out *q, const char *field, const char *text)
+{
+    if (text)
+        remoting_put_str(q, field, str_of(text));
+}
+
+int waiting_page(struct site site, const struct route_broker *group, const struct waiting_query *query,
+                 struct waiting_cursor *cursor, uint32_t max, struct json_doc **page, struct err *err)
+{
+    static const char *const kinds[] = {
+        [WAITING_TIMERS] = "timers", [WAITING_UNDECIDED] = "undecided", [WAITING_GIVEN_UP] = "givenUp"};
+    *page = NULL;
+    if ((query->id && !*query->id) || (query->key && !*query->key)) /* A broker would take it for "any". */
+        return err_set(err, ERR_INVALID, "the id or key is empty");
+    struct remoting_out q = request_of(query->topic ? PARKED_OF_TOPIC : PARKED_LIST);
+    put_filter(&q, "kind", kinds[query->kind]);
+    put_filter(&q, "topic", query->topic);
+    put_filter(&q, "msgId", query->id);
+    put_filter(&q, "key", query->key);
+    put_filter(&q, "producerGroup", query->producer_group);
+    remoting_put_i64(&q, "commitLogOffset", query->position);
+    remoting_put_i64(&q, "dueMs", MAX(cursor->due_ms, query->since_ms));
+    remoting_put_i64(&q, "untilMs", query->until_ms);
+    remoting_put_i64(&q, "position", cursor->position);
+    remoting_put_i64(&q, "maxNums", max);
+    int rc = site_group_json(site, group, &q, page, err);
+    if (rc != 0)
+        return rc;
+    const struct json *root = json_root(*page);
+    *cursor = (struct waiting_cursor){json_get_i64(root, "dueMs", 0), json_get_i64(root, "position", 0),
+                                      !json_get(root, "position")};
+    if (json_get(root, "total"))
+        return 0;
+    json_free(*page);
+    *page = NULL;
+    return err_set(err, ERR_UNSUPPORTED, "%s is of an earlier release, which ignores the conditions",
+                   group->name);
+}
+
+int waiting_search(struct site site, const struct route_broker *group, const struct waiting_query *query,
+                   waiting_visit *visit, void *arg, struct err *err)
+{
+    int rc = 0;
+    for (struct waiting_cursor cursor = {0}; rc == 0 && !cursor.is_at_end;) {
+        struct json_doc *page;
+        rc = waiting_page(site, group, query, &cursor, WAITING_PAGE_MAX, &page, err);
+        for (const struct json *m = site_first(page, "messages"); rc == 0 && m; m = m->next)
+            rc = visit(arg, group->name, m, err);
+        json_free(page);
+    }
+    return rc;
+}
+
+int waiting_resolve_id(struct site site, struct route *groups, struct waiting_query *query, struct err *err)
+{
+    char address[64];
+    uint64_t position;
+    if (!query->id || offset_id_parse(str_of(query->id), address, sizeof address, &position) != 0)
+        return 0;
+    struct route_broker named;
+    int rc = find_place(site, query->id, &named, &position, err);
+    if (rc != 0)
+        return rc;
+    bool is_known = route_find(groups, named.name) && position > 0 && position <= INT64_MAX;
+    if (is_known)
+        groups->brokers[0] = named;
+    groups->broker_count = is_known ? 1 : 0;
+    query->id = NULL;
+    query->position = (int64_t)position;
+    return 0;
+}
+
+int waiting_search_groups(struct site site, const struct route *groups, const struct waiting_query *query,
+                          waiting_visit *visit, void *arg, struct err *err)
+{
+    size_t size = sizeof *groups + groups->broker_count * sizeof *groups->brokers;
+    struct route *chosen = memcpy(mem_new(1, size), groups, size);
+    struct waiting_query resolved = *query;
+    int rc = waiting_resolve_id(site, chosen, &resolved, err);
+    for (uint32_t i = 0; i < chosen->broker_count && rc == 0; i++)
+        rc = waiting_search(site, &chosen->brokers[i], &resolved, visit, arg, err);
+    free(chosen);
     return rc;
 }
 

@@ -417,6 +417,24 @@ int plan_name(const struct plan *p, const char *key, struct str *out, struct err
     return 0;
 }
 
+int plan_copy_name(const struct plan *p, const char *key, char out[PLAN_NAME_MAX + 1], struct err *err)
+{
+    struct str name;
+    int rc = plan_name(p, key, &name, err);
+    ENSURE(rc != 0 || str_copy(name, out, PLAN_NAME_MAX + 1));
+    return rc;
+}
+
+int plan_narrow_cluster(struct plan *p, struct err *err)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < p->cluster->broker_count; i++)
+        if (plan_selects_broker(p, &p->cluster->brokers[i]))
+            p->cluster->brokers[count++] = p->cluster->brokers[i];
+    p->cluster->broker_count = count;
+    return count > 0 ? 0 : err_set(err, ERR_INVALID, "no nameserver knows such a broker group");
+}
+
 int plan_number(const struct plan *p, const char *key, int64_t min, int64_t max, int64_t *out,
                 struct err *err)
 {
@@ -495,6 +513,12 @@ int plan_tell(struct plan *p, const char *broker, struct remoting_out *q, struct
 {
     return p->context.target ? plan_ask(p, broker, q, body, answer, err)
                              : send_once(p, broker, q, body, answer, err);
+}
+
+int plan_tell_repeatable(struct plan *p, const char *broker, struct remoting_out *q, struct err *err)
+{
+    int rc = plan_ask(p, broker, q, STR(""), NULL, err);
+    return is_unanswered(rc) ? plan_ask(p, broker, q, STR(""), NULL, err) : rc;
 }
 
 int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, struct str body,

@@ -186,6 +186,11 @@ void plan_spare_equal(struct plan *p, struct step *s);
 bool plan_undoes_warning(const struct plan *p, const char *code);
 /* An argument that must be a name. Lent by the plan. */
 int plan_name(const struct plan *p, const char *key, struct str *out, struct err *err) MUSTCHECK;
+/* The same as a copy. */
+int plan_copy_name(const struct plan *p, const char *key, char out[PLAN_NAME_MAX + 1],
+                   struct err *err) MUSTCHECK;
+/* Leaves in p->cluster only the groups of plan_selects_broker. ERR_INVALID if there is none. */
+int plan_narrow_cluster(struct plan *p, struct err *err) MUSTCHECK;
 /* An argument that must be a whole number within min..max. */
 int plan_number(const struct plan *p, const char *key, int64_t min, int64_t max, int64_t *out,
                 struct err *err) MUSTCHECK;
@@ -207,5 +212,8 @@ int plan_ask_list(struct plan *p, const char *broker, int32_t code, struct json_
  * A direct plan tries the other replicas too. */
 int plan_tell(struct plan *p, const char *broker, struct remoting_out *q, struct str body,
               struct answer *answer, struct err *err) MUSTCHECK;
+/* Sends a change that the broker answers alike when it is repeated. Without an answer it asks again. */
+int plan_tell_repeatable(struct plan *p, const char *broker, struct remoting_out *q,
+                         struct err *err) MUSTCHECK;
 
 #endif

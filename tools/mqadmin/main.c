@@ -55,6 +55,7 @@
     X(query_verbs) \
     X(trace_verbs) \
     X(reconcile_verbs) \
+    X(timer_verbs) \
     X(transactions_verbs) \
     X(transfer_verbs) \
     X(dlq_verbs) \

@@ -108,7 +108,7 @@ def test_groups_and_connections(root):
     routed("T", 2)
     assert "not online" in admin("consumerConnection", "-g", "G", want=1)
     clients = [heartbeat(t, name) for name in ("one", "two\x1b[2J")]
-    table = rows(admin("consumerConnection", "-g", "G"), "#ClientId #ClientAddr #Language #Version")
+    table = rows(admin("consumerConnection", "-g", "G"), "#ClientId #ClientAddr #Language #Version #User")
     assert sorted((row[0], row[3]) for row in table[:2]) == [("one", "V4_9_3"), ("two\\u001b[2J", "V4_9_3")], table
     assert value("consumerConnection", "-g", "G", *at(t))["subscriptions"][0]["subString"] == "a || b"
     assert len(value("producerConnection", "-g", "P", "-t", "T")) == 2

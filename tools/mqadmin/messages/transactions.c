@@ -1,125 +1,30 @@
 /*
- * transactions.c - txList, txStatus, resumeTransCheck: transactions of producers, which RocketMQ's tools do not
- * show.
- *
- * A transaction is named by the offset message id of its half message, as txList shows it. The id of the message that
- * came of it, or of a copy in a retry or dead-letter topic, will do as well: each knows its half. So will the id that
- * its sender made, which is all that a Java program learns (msgId, transactionId).
+ * transactions.c - the tx commands and resumeTransCheck, for the transactions of producers, which RocketMQ's tools do
+ * not show. admin/messages/transactions.h says which ids name one.
  */
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/messages/find.h"
-#include "admin/messages/jsonl.h"
+#include "admin/messages/transactions.h"
+#include "admin/messages/waiting.h"
 #include "admin/operations.h"
+#include "admin/plans/transactions.h"
 #include "client/message/wire.h"
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
-#include "tools/mqadmin/cli/ask.h"
-#include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/cli/planning.h"
 
 #define SHOWN_DEFAULT 100
-#define PAGE          1000 /* the broker gives no more at a time */
-
-/* What the half message says. */
-struct half {
-    uint64_t position, queue_offset;
-    int64_t queue_id, store_ms;
-    char id[OFFSET_ID_MAX + 1], topic[256], group[256], name[256]; /* name: given by the sender */
-};
-
-static void read_half(const struct stored *m, struct half *h)
-{
-    int64_t queue_id = -1;
-    (void)str_to_i64(message_property(m->properties, PROP_REAL_QUEUE), &queue_id);
-    *h = (struct half){.position = (uint64_t)m->physical_offset,
-                       .queue_offset = (uint64_t)m->queue_offset,
-                       .queue_id = queue_id,
-                       .store_ms = m->store_ms};
-    stored_offset_id(m, h->id);
-    (void)str_copy(message_property(m->properties, PROP_REAL_TOPIC), h->topic, sizeof h->topic);
-    (void)str_copy(message_property(m->properties, PROP_PRODUCER_GROUP), h->group, sizeof h->group);
-    (void)str_copy(message_property(m->properties, PROP_UNIQ_KEY), h->name, sizeof h->name);
-}
-
-static int load_half(struct admin *a, const struct route_broker *b, uint64_t position, struct half *h,
-                     struct err *err)
-{
-    struct answer r;
-    struct stored m;
-    int rc = find_at(a->site, b, position, &r, &m, err);
-    if (rc != 0)
-        return rc;
-    uint64_t half = (uint64_t)m.prepared_offset;
-    if (str_is(m.topic, TOPIC_HALVES))
-        read_half(&m, h);
-    else if (half > 0 && half < position)
-        rc = ERR_AGAIN;
-    else
-        rc = err_set(err, ERR_NOT_FOUND, "that message of topic %.*s belongs to no transaction",
-                     (int)m.topic.len, m.topic.p);
-    answer_release(&r);
-    return rc == ERR_AGAIN ? load_half(a, b, half, h, err) : rc;
-}
-
-/* ---- ids that senders make ---- */
-
-/* The newest half message with this name in all broker groups: a sender that got no answer has sent it again. */
-static int find_named(struct admin *a, const struct route *c, const char *name, struct found_copy *out,
-                      struct err *err)
-{
-    struct wanted_copy want = {.name = name, .last = true};
-    int rc = err_set(err, ERR_NOT_FOUND, "no broker is there");
-    for (uint32_t i = 0; i < c->broker_count; i++) {
-        struct found_copy copy;
-        struct err why;
-        int failed = find_copy(a->site, &c->brokers[i], TOPIC_HALVES, &want, &copy, &why);
-        if (failed == 0 && (rc != 0 || copy.store_ms > out->store_ms)) {
-            *out = copy;
-            rc = 0;
-        } else if (failed != 0 && rc == ERR_NOT_FOUND) {
-            *err = why;
-            rc = failed;
-        }
-    }
-    return rc;
-}
-
-/* The offset message id of a transaction, whichever id of it is given. */
-static int find_offset_id(struct admin *a, const char *id, char out[OFFSET_ID_MAX + 1], struct err *err)
-{
-    struct route *c;
-    struct found_copy half = {0};
-    char address[64];
-    uint64_t position;
-    if (offset_id_parse(str_of(id), address, sizeof address, &position) == 0) {
-        (void)str_copy(str_of(id), out, OFFSET_ID_MAX + 1);
-        return 0;
-    }
-    if (a->namesrv.count == 0)
-        return err_set(err, ERR_INVALID,
-                       "this id was made by its sender: give -n, and all brokers are asked");
-    int rc = site_brokers(a->site, &c, err);
-    if (rc != 0)
-        return rc;
-    rc = find_named(a, c, id, &half, err);
-    free(c);
-    if (rc == 0)
-        memcpy(out, half.id, sizeof half.id);
-    else if (rc == ERR_NOT_FOUND)
-        rc = err_set(err, rc,
-                     "\"%s\" is neither an offset message id nor the id of a transaction that a broker has",
-                     id);
-    return rc;
-}
 
 /* ---- txList ---- */
 
 struct listing {
     struct admin *a;
-    int64_t left, undecided;
+    struct waiting_query query;
+    int64_t left, obsolete;
+    int64_t totals[WAITING_GIVEN_UP + 1];
 };
 
 static const struct column list_columns[] = {{"#Broker Name", "brokerName", -22},
@@ -132,78 +37,101 @@ static const struct column list_columns[] = {{"#Broker Name", "brokerName", -22}
                                              {NULL, "nextCheckTimestamp", 0},
                                              {"#OffsetMsgId", "offsetMsgId", 0},
                                              {NULL, "msgId", 0},
+                                             {NULL, "state", 0},
+                                             {NULL, "keys", 0},
                                              {0}};
 
-static void print_row(struct listing *l, const struct route_broker *b, const struct json *row)
+static void print_row(struct admin *a, const struct route_broker *b, const struct json *row)
 {
-    struct half h = {0};
-    struct err err;
-    int64_t now_ms = (int64_t)clock_wall_ms(), next_ms = json_get_i64(row, "nextCheckTimestamp", 0);
-    /* Its place is known in any case; the rest only when the message can be read. */
-    if (load_half(l->a, b, (uint64_t)json_get_i64(row, "commitLogOffset", 0), &h, &err) != 0)
-        report_notice("%s", err.text);
-    struct admin *a = l->a;
+    bool is_given_up = str_is(json_get_str(row, "state"), "GIVEN_UP");
+    int64_t now_ms = (int64_t)clock_wall_ms(), next_ms = json_get_i64(row, "dueMs", 0),
+            store_ms = json_get_i64(row, "storeMs", 0);
     report_text(a, b->name);
     report_str(a, json_get_str(row, "producerGroup"));
-    report_text(a, h.topic);
-    report_i64(a, h.store_ms > 0 ? (now_ms - h.store_ms) / 1000 : -1);
-    report_i64(a, h.store_ms);
+    report_str(a, json_get_str(row, "topic"));
+    report_i64(a, (now_ms - store_ms) / 1000);
+    report_i64(a, store_ms);
     report_i64(a, json_get_i64(row, "checks", 0));
-    report_i64(a, (next_ms - now_ms) / 1000);
+    if (is_given_up)
+        report_text(a, "GIVEN_UP");
+    else
+        report_i64(a, (next_ms - now_ms) / 1000);
     report_i64(a, next_ms);
     report_str(a, json_get_str(row, "offsetMsgId"));
-    report_text(a, h.name);
+    report_str(a, json_get_str(row, "msgId"));
+    report_str(a, json_get_str(row, "state"));
+    report_node(a, json_get(row, "keys"));
 }
 
-/* One broker group, page by page. */
+/* The first page is read even when nothing more is shown, because it has the total. */
 static int list_broker(struct listing *l, const struct route_broker *b, struct err *err)
 {
-    int64_t from = 0;
-    for (bool first = true; from >= 0 && (l->left >= 0 || first); first = false) {
-        struct remoting_out q = request_of(TRANSACTION_LIST);
-        remoting_put_i64(&q, "from", from);
-        remoting_put_i64(&q, "maxNums", l->left < 1 ? 1 : l->left < PAGE ? l->left : PAGE);
-        admin_put_option(l->a, &q, "producerGroup", 'g');
-        struct json_doc *doc;
-        int rc = site_group_json(l->a->site, b, &q, &doc, err);
+    struct waiting_cursor cursor = {0};
+    for (bool is_first = true; !cursor.is_at_end && (l->left >= 0 || is_first); is_first = false) {
+        struct json_doc *page;
+        uint32_t wanted = l->left < 1 ? 1 : l->left < WAITING_PAGE_MAX ? (uint32_t)l->left : WAITING_PAGE_MAX;
+        int rc = waiting_page(l->a->site, b, &l->query, &cursor, wanted, &page, err);
         if (rc != 0)
             return rc;
-        for (const struct json *row = json_first(json_root(doc), "transactions"); row && l->left-- > 0;
-             row = row->next)
-            print_row(l, b, row);
-        l->undecided += first ? json_get_i64(json_root(doc), "undecided", 0) : 0;
-        from = json_get_i64(json_root(doc), "next", -1);
-        json_free(doc);
+        for (const struct json *row = site_first(page, "messages"); row; row = row->next)
+            if (str_is(json_get_str(row, "state"), "OBSOLETE"))
+                l->obsolete++;
+            else if (l->left-- > 0)
+                print_row(l->a, b, row);
+        l->totals[l->query.kind] += is_first ? json_get_i64(json_root(page), "total", 0) : 0;
+        json_free(page);
     }
     return 0;
 }
 
+/* A group that fails does not keep the others from being shown. */
+static int list_kind(struct listing *l, const struct route *groups, enum waiting_kind kind, struct err *err)
+{
+    int rc = 0;
+    l->query.kind = kind;
+    for (uint32_t i = 0; i < groups->broker_count; i++) {
+        int failed = list_broker(l, &groups->brokers[i], err);
+        rc = failed != 0 ? failed : rc;
+    }
+    return rc;
+}
+
 static int tx_list(struct admin *a, struct err *err)
 {
-    struct listing l = {.a = a};
+    struct listing l = {.a = a,
+                        .query = {.topic = admin_value(a, 't'), .producer_group = admin_value(a, 'g')}};
     struct route *c;
     int rc = admin_number(a, 'c', SHOWN_DEFAULT, 1, INT64_MAX, &l.left, err);
     rc = rc != 0 ? rc : site_brokers(a->site, &c, err);
     if (rc != 0)
         return rc;
     report_table(a, NULL, list_columns);
-    for (uint32_t i = 0; i < c->broker_count; i++) {
-        int failed = list_broker(&l, &c->brokers[i], err); /* the others are shown nevertheless */
-        rc = failed != 0 ? failed : rc;
-    }
+    rc = admin_has(a, 'u') ? 0 : list_kind(&l, c, WAITING_UNDECIDED, err);
+    int failed = list_kind(&l, c, WAITING_GIVEN_UP, err);
     free(c);
-    report_note(a, "\nUndecided, of all groups: %" PRId64 "\n", l.undecided);
+    report_note(a, "\n");
+    if (!admin_has(a, 'u'))
+        report_note(a, "Undecided, of all groups: %" PRId64 "\n", l.totals[WAITING_UNDECIDED]);
+    if (l.totals[WAITING_GIVEN_UP] > 0)
+        report_note(a, "Given up, of all groups: %" PRId64 "\n", l.totals[WAITING_GIVEN_UP]);
+    if (l.obsolete > 0 && l.totals[WAITING_GIVEN_UP] > 0)
+        report_notice("%" PRId64
+                      " given-up transactions from before an upgrade or a migration cannot be decided. "
+                      "When you have dealt with all others, run mqadmin releaseReader -t " TOPIC_GIVEN_UP,
+                      l.obsolete);
     if (l.left < 0)
         report_cut("transactions", 'c');
-    return rc;
+    return failed != 0 ? failed : rc;
 }
 
 static const struct admin_verb tx_list_verb = {
     "txList",
-    "List transactions that are undecided, the oldest first",
+    "List transactions that are undecided or given up, the oldest first",
     tx_list,
     VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
-    {{'g', "producerGroup", OPT_VALUE, "of this producer group only"},
+    {{'t', "topic", OPT_VALUE, "of this topic only"},
+     {'g', "producerGroup", OPT_VALUE, "of this producer group only"},
+     {'u', "givenUp", OPT_FLAG, "only those that were given up"},
      {'c', "messageNumber", OPT_VALUE, "maximum number (100)"}}};
 
 /* ---- txStatus ---- */
@@ -231,7 +159,7 @@ static bool has_passed(struct admin *a, const struct route_broker *b, const char
 
 /* What a consumer gives back is stored three times over: it waits in SCHEDULE_TOPIC_XXXX, comes again from
  * %RETRY%group, and ends in %DLQ%group. */
-static int look_at_group(struct admin *a, const struct route_broker *b, const struct half *h,
+static int look_at_group(struct admin *a, const struct route_broker *b, const struct half_facts *h,
                          const char *group, const struct found_copy *message, struct consumed *out,
                          struct err *err)
 {
@@ -267,7 +195,7 @@ static int look_at_group(struct admin *a, const struct route_broker *b, const st
 }
 
 /* Each group that reads the topic. */
-static int show_groups(struct admin *a, const struct route_broker *b, const struct half *h,
+static int show_groups(struct admin *a, const struct route_broker *b, const struct half_facts *h,
                        const struct found_copy *message, struct admin_out *json, struct err *err)
 {
     struct json_doc *doc;
@@ -297,7 +225,7 @@ static int show_groups(struct admin *a, const struct route_broker *b, const stru
     return rc;
 }
 
-static void put_half(struct jw *w, const struct half *h)
+static void put_half(struct jw *w, const struct half_facts *h)
 {
     jw_put_cstr(w, "offsetMsgId", h->id);
     jw_put_cstr(w, "msgId", h->name);
@@ -307,7 +235,7 @@ static void put_half(struct jw *w, const struct half *h)
     jw_put_i64(w, "storeTimestamp", h->store_ms);
 }
 
-static void show_half(const struct admin *a, const struct half *h, const struct json *status,
+static void show_half(const struct admin *a, const struct half_facts *h, const struct json *status,
                       struct admin_out *json)
 {
     struct str outcome = json_get_str(status, "outcome");
@@ -333,7 +261,7 @@ static void show_half(const struct admin *a, const struct half *h, const struct 
 }
 
 /* Where the message lies that came of a committed transaction, and who has consumed it. */
-static int show_message(struct admin *a, const struct route_broker *b, const struct half *h,
+static int show_message(struct admin *a, const struct route_broker *b, const struct half_facts *h,
                         struct admin_out *json, struct err *err)
 {
     struct found_copy m;
@@ -362,19 +290,9 @@ static int show_message(struct admin *a, const struct route_broker *b, const str
 static int tx_status(struct admin *a, struct err *err)
 {
     struct route_broker b;
-    struct half h;
-    char id[OFFSET_ID_MAX + 1];
-    uint64_t position;
-    int rc = find_offset_id(a, admin_value(a, 'i'), id, err);
-    rc = rc != 0 ? rc : find_place(a->site, id, &b, &position, err);
-    rc = rc != 0 ? rc : load_half(a, &b, position, &h, err);
-    if (rc != 0)
-        return rc;
+    struct half_facts h;
     struct json_doc *doc;
-    struct remoting_out q = request_of(TRANSACTION_STATUS);
-    remoting_put_i64(&q, "commitLogOffset", (int64_t)h.position);
-    remoting_put_i64(&q, "tranStateTableOffset", (int64_t)h.queue_offset);
-    rc = site_group_json(a->site, &b, &q, &doc, err);
+    int rc = transactions_load(a->site, admin_value(a, 'i'), &b, &h, &doc, err);
     if (rc != 0)
         return rc;
     struct admin_out json;
@@ -402,6 +320,142 @@ static const struct admin_verb tx_status_verb = {
     {{'i', "msgId", OPT_REQUIRED,
       "the sender's msgId or offsetMsgId, or the offset id of the resulting message"}}};
 
+/* ---- tx describe ---- */
+
+#define TRANSACTION_OPTIONS                                                    \
+    {'i', "id", OPT_NAME, "the sender's message id, or an offset message id"}, \
+        {'t', "topic", OPT_VALUE, "its topic; with this, no right on the cluster is needed"}
+
+static void show_open(struct admin *a, const struct transaction *t)
+{
+    static const struct {
+        const char *label, *key, *member;
+        bool is_time;
+    } fields[] = {{"OffsetID:            ", "offsetMsgId", "offsetMsgId", false},
+                  {"MsgId:               ", "msgId", "msgId", false},
+                  {"Producer Group:      ", "producerGroup", "producerGroup", false},
+                  {"Topic:               ", "topic", "topic", false},
+                  {NULL, "queueId", "queueId", false},
+                  {"Keys:                ", "keys", "keys", false},
+                  {"Born Timestamp:      ", "bornTimestamp", "bornMs", true},
+                  {"Store Timestamp:     ", "storeTimestamp", "storeMs", true},
+                  {"Outcome:             ", "outcome", "state", false},
+                  {"Checks:              ", "checks", "checks", false},
+                  {"Next Check:          ", "nextCheckTimestamp", "dueMs", true},
+                  {"Reason:              ", "reason", "reason", false},
+                  {"Last Answer:         ", "lastAnswer", "lastAnswer", false}};
+    for (size_t i = 0; i < sizeof fields / sizeof fields[0]; i++) {
+        const struct json *value = json_get(json_root(t->facts), fields[i].member);
+        if (!value)
+            continue;
+        report_field(a, fields[i].label, fields[i].key);
+        if (fields[i].is_time)
+            report_time(a, json_i64(value, 0));
+        else
+            report_node(a, value);
+    }
+}
+
+static int tx_describe(struct admin *a, struct err *err)
+{
+    struct route *groups;
+    int rc = site_brokers(a->site, &groups, err);
+    if (rc != 0)
+        return rc;
+    struct transaction t;
+    rc = transactions_find(a->site, groups, admin_value(a, 't'), admin_value(a, 'i'), &t, err);
+    free(groups);
+    if (rc != 0)
+        return rc;
+    if (t.is_open)
+        show_open(a, &t);
+    json_free(t.facts);
+    return t.is_open ? 0 : tx_status(a, err);
+}
+
+static const struct admin_verb tx_describe_verb = {"txDescribe",
+                                                   "Show why a transaction is open, or how it ended",
+                                                   tx_describe,
+                                                   VERB_READS | VERB_NAMESRV | VERB_OF_TOPIC,
+                                                   {TRANSACTION_OPTIONS}};
+
+/* ---- tx resume, tx commit and tx rollback ---- */
+
+#define DECISION_FLAGS (PLANNING_FLAGS | VERB_OF_TOPIC)
+#define DECISION_OPTIONS \
+    TRANSACTION_OPTIONS, \
+        {'b', "broker", OPT_VALUE, "only at this broker group, such as while another is down"}
+
+static void report_state(struct admin *a, const char *value)
+{
+    struct json_doc *doc = value_parse(value);
+    report_str(a, json_get_str(json_root(doc), "state"));
+    json_free(doc);
+}
+
+static void report_decision(struct admin *a, const struct plan *p)
+{
+    static const struct column columns[] = {{"#Broker Name", "brokerName", -16},
+                                            {"#Topic", "topic", -20},
+                                            {"#OffsetMsgId", "offsetMsgId", -32},
+                                            {"#Before", "before", -11},
+                                            {"#After", "after", -11},
+                                            {"#Result", "result", 0},
+                                            {0}};
+    report_table(a, NULL, columns);
+    for (const struct step *s = p->steps; s < p->steps + p->count; s++) {
+        report_text(a, s->broker);
+        report_text(a, s->topic);
+        report_text(a, s->subject);
+        report_state(a, s->before);
+        report_state(a, s->after);
+        report_text(a, planning_result(s));
+    }
+}
+
+static int decide(struct admin *a, plan_preview *preview, struct err *err)
+{
+    struct admin_out args;
+    planning_begin(&args);
+    planning_put(a, &args, "id", 'i');
+    planning_put(a, &args, "topic", 't');
+    planning_put(a, &args, "broker", 'b');
+    return planning_run(a, preview, &args, report_decision, err);
+}
+
+static int tx_resume(struct admin *a, struct err *err)
+{
+    return decide(a, preview_resume_transaction, err);
+}
+
+static int tx_commit(struct admin *a, struct err *err)
+{
+    return decide(a, preview_commit_transaction, err);
+}
+
+static int tx_rollback(struct admin *a, struct err *err)
+{
+    return decide(a, preview_rollback_transaction, err);
+}
+
+static const struct admin_verb tx_resume_verb = {
+    "txResume",
+    "Ask the producers of an undecided or given-up transaction again",
+    tx_resume,
+    DECISION_FLAGS,
+    {DECISION_OPTIONS}};
+static const struct admin_verb tx_commit_verb = {
+    "txCommit",
+    "Deliver the message of an undecided or given-up transaction",
+    tx_commit,
+    DECISION_FLAGS,
+    {DECISION_OPTIONS}};
+static const struct admin_verb tx_rollback_verb = {"txRollback",
+                                                   "Drop the message of an undecided or given-up transaction",
+                                                   tx_rollback,
+                                                   DECISION_FLAGS,
+                                                   {DECISION_OPTIONS}};
+
 /* ---- resumeTransCheck ---- */
 
 static int resume_trans_check(struct admin *a, struct err *err)
@@ -409,7 +463,7 @@ static int resume_trans_check(struct admin *a, struct err *err)
     char id[OFFSET_ID_MAX + 1];
     struct route_broker b;
     uint64_t position;
-    int rc = find_offset_id(a, admin_value(a, 'i'), id, err);
+    int rc = transactions_offset_id(a->site, admin_value(a, 'i'), id, err);
     rc = rc != 0 ? rc : find_place(a->site, id, &b, &position, err);
     if (rc != 0)
         return rc;
@@ -433,4 +487,6 @@ static const struct admin_verb resume_trans_check_verb = {
       "id that its sender got or made, or offset message id in TRANS_CHECK_MAX_TIME_TOPIC"}}};
 
 const struct admin_subject transactions_verbs = {"Transactions",
-                                                 {&tx_list_verb, &tx_status_verb, &resume_trans_check_verb}};
+                                                 {&tx_list_verb, &tx_describe_verb, &tx_resume_verb,
+                                                  &tx_commit_verb, &tx_rollback_verb, &tx_status_verb,
+                                                  &resume_trans_check_verb}};

@@ -1,13 +1,14 @@
 /* connection.c - which consumers and producers are connected. */
 #include <stdlib.h>
 
+#include "admin/connections.h"
 #include "common/protocol/release.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 
-#define CLIENT_COLUMNS(id, address, language, version)                               \
+#define CLIENT_COLUMNS(id, address, language, version, user)                         \
     {id, "clientId", -35}, {address, "clientAddr", -21}, {language, "language", -9}, \
-        {version, "version", 0}, {NULL, "protocol", 0}
+        {version, "version", -16}, {NULL, "protocol", 0}, {user, "user", 0}
 
 /* Clients are connected to all brokers of their topics: the first one that knows the group speaks for all. */
 static int ask_any(struct admin *a, const struct route *groups, struct remoting_out *q, struct json_doc **out,
@@ -29,6 +30,7 @@ static void report_client(struct admin *a, const struct json *client)
     bool is_grpc = str_is(json_get_str(client, "protocol"), "grpc");
     report_text(a, is_grpc ? "gRPC" : release_name(json_get_i64(client, "version", 0), version));
     report_text(a, is_grpc ? "grpc" : "remoting");
+    report_node(a, json_get(client, "user"));
 }
 
 /* ---- consumerConnection ---- */
@@ -36,7 +38,7 @@ static void report_client(struct admin *a, const struct json *client)
 static void report_consumers(struct admin *a, const struct json_doc *doc)
 {
     static const struct column clients[] = {
-        CLIENT_COLUMNS("#ClientId", "#ClientAddr", "#Language", "#Version"), {0}};
+        CLIENT_COLUMNS("#ClientId", "#ClientAddr", "#Language", "#Version", "#User"), {0}};
     static const struct column topics[] = {
         {"#Topic", "topic", -19}, {"#SubExpression", "subString", 0}, {NULL, "expressionType", 0}, {0}};
     static const struct column facts[] = {{"\nConsumeType: ", "consumeType", 0},
@@ -84,7 +86,7 @@ static const struct admin_verb consumer_connection_verb = {
 
 static int producer_connection(struct admin *a, struct err *err)
 {
-    static const struct column columns[] = {{"", NULL, 0}, CLIENT_COLUMNS("", "", "", ""), {0}};
+    static const struct column columns[] = {{"", NULL, 0}, CLIENT_COLUMNS("", "", "", "", ""), {0}};
     struct remoting_out q = request_of(GET_PRODUCER_CONNECTION_LIST);
     remoting_put_str(&q, "producerGroup", str_of(admin_value(a, 'g')));
     struct route *groups = NULL;
@@ -115,15 +117,16 @@ static const struct admin_verb producer_connection_verb = {
 static void report_producer(struct admin *a, struct str group, const struct json *p)
 {
     struct str id = json_get_str(p, "clientId"), address = json_get_str(p, "remoteIP"),
-               language = json_get_str(p, "language");
+               language = json_get_str(p, "language"), user = json_get_str(p, "user");
     report_str(a, group);
     report_node(a, p);
     report_fmt(a,
                "producer group (%.*s) instance : clientId=%.*s,remoteIP=%.*s, language=%.*s, version=%lld, "
-               "lastUpdateTimestamp=%lld",
+               "lastUpdateTimestamp=%lld%s%.*s",
                (int)group.len, group.p, (int)id.len, id.p, (int)address.len, address.p, (int)language.len,
                language.p, (long long)json_get_i64(p, "version", 0),
-               (long long)json_get_i64(p, "lastUpdateTimestamp", 0));
+               (long long)json_get_i64(p, "lastUpdateTimestamp", 0), user.len > 0 ? ", user=" : "",
+               (int)user.len, user.len > 0 ? user.p : "");
 }
 
 static int producer(struct admin *a, struct err *err)
@@ -147,5 +150,46 @@ static const struct admin_verb producer_verb = {"producer",
                                                 VERB_READS,
                                                 {{'b', "broker", OPT_REQUIRED, "address of the broker"}}};
 
+/* ---- user connections ---- */
+
+static void report_connection(void *a, const char *broker, const char *replica, const struct json *c)
+{
+    report_text(a, broker);
+    report_text(a, replica);
+    report_str(a, json_get_str(c, "clientAddr"));
+    report_str(a, json_get_str(c, "protocol"));
+    report_time(a, json_get_i64(c, "lastRequestTimestamp", 0));
+    report_node(a, json_get(c, "clientId"));
+}
+
+/* The user need not exist, because the connections of a deleted one stay open. */
+static int user_connections(struct admin *a, struct err *err)
+{
+    static const struct column columns[] = {{"#Broker Name", "brokerName", -16},
+                                            {"#Replica", "brokerAddr", -21},
+                                            {"#ClientAddr", "clientAddr", -21},
+                                            {"#Protocol", "protocol", -9},
+                                            {"#Last Request", "lastRequestTimestamp", -23},
+                                            {"#ClientId", "clientId", 0},
+                                            {0}};
+    struct route *groups;
+    int rc = admin_cluster_named(a, admin_value(a, 'c'), &groups, err);
+    if (rc != 0)
+        return rc;
+    report_table(a, NULL, columns);
+    rc = connections_of_user(a->site, groups, admin_value(a, 'u'), report_connection, a, err);
+    free(groups);
+    return rc;
+}
+
+static const struct admin_verb user_connections_verb = {
+    "userConnections",
+    "List a user's connections to all replicas",
+    user_connections,
+    VERB_READS | VERB_NAMESRV | VERB_OF_CLUSTER,
+    {{'u', "user", OPT_NAME, "the user's name, which is its AccessKey"},
+     {'c', "cluster", OPT_VALUE, "in this cluster only"}}};
+
 const struct admin_subject connection_verbs = {
-    "Connections", {&consumer_connection_verb, &producer_connection_verb, &producer_verb}};
+    "Connections",
+    {&user_connections_verb, &consumer_connection_verb, &producer_connection_verb, &producer_verb}};
