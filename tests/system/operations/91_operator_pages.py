@@ -243,6 +243,27 @@ def let_consumers_read_a_relay(operator):
     operator.type("mqadmin topic delete OrdersWide --discard")
 
 
+def rotate_a_running_producers_key(operator):
+    """The producer would exit with status 1 after a refused send."""
+    text = read_section("security/acl.md", "Rotate a user's key").replace("invoicer", "clerk").replace("billing", "clerks")
+    create_second, delete_first = steps_of(text)
+    operator.type("mqadmin role allow clerks --topic Payments --actions Pub\n"
+                  "mqadmin user create clerk --roles clerks --generate --passwordFile clerk.key")
+    command = "mqadmin produce Payments --accessKeyFile clerk.key".split()
+    with subprocess.Popen(command, cwd=operator.root, env=operator.env, stdin=subprocess.PIPE, bufsize=0) as producer:
+        def sends_as(user):
+            producer.stdin.write(b"paid\n")
+            return "127.0.0.1:" in operator.type(f"mqadmin user connections {user}")
+
+        until(lambda: sends_as("clerk"), "the producer uses its first key")
+        operator.follow(create_second)
+        operator.type("mv clerk-2.key clerk.key")
+        until(lambda: sends_as("clerk-2"), "the producer uses its second key")
+        operator.follow(delete_first)
+        assert sends_as("clerk-2")
+    assert producer.returncode == 0
+
+
 @long_case
 def security_and_quotas(root):
     text = page("security/README.md", ("192.0.2.10", "127.0.0.1"), ("/etc/ledgermq/RaftNode00.conf", "run/g0-n0.more"),
@@ -262,6 +283,7 @@ def security_and_quotas(root):
         operator.follow(users, read)
         assert "SEND_OK" in operator.type("mqadmin sendMessage -t Payments -p signed --accessKeyFile shop.key")
         let_consumers_read_a_relay(operator)
+        rotate_a_running_producers_key(operator)
 
         operator.follow(*steps_of(page("security/acl.md").replace("=admin.key", "=tls/admin.key")))
         operator.type("mqadmin createUser -c RaftCluster -u billing -g -f billing.key")
