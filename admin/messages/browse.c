@@ -14,9 +14,9 @@
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 
-#define CURSOR_MAX_BYTES   (1u << 20)
-#define HITS_ASKED         100u
-#define ROCKETMQ_HITS_MAX  64u /* whatever is asked */
+#define CURSOR_MAX_BYTES  (1u << 20)
+#define HITS_ASKED        100u
+#define ROCKETMQ_HITS_MAX 64u /* whatever is asked */
 
 /* ---- the rows of a page ---- */
 

@@ -89,7 +89,7 @@ struct table {
     void (*recount_topic)(struct state *s, struct topic_rec *t);
     /* The group is being deleted; `clean_offsets`: what it has consumed is to be forgotten as well. */
     void (*drop_group)(struct state *s, struct str group, bool clean_offsets);
-    /* A committed offset is about to change, on a topic that has lease queues. */
+    /* A committed offset is about to change. OFFSET_ADVANCED comes only for a topic that has lease queues. */
     void (*move_offset)(struct state *s, const struct offset_move *move);
     /* The group has been created or changed; `is_automatic`: it was created by its first use. */
     void (*put_group)(struct state *s, struct str group, bool is_automatic);

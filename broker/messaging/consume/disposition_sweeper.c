@@ -1,4 +1,4 @@
-/* disposition_sweeper.c - see disposition_sweeper.h. A queue's minimum may differ between replicas, so the entry names it. */
+/* disposition_sweeper.c - see its header. A queue's minimum may differ between replicas, so the entry names it. */
 #include "broker/messaging/consume/disposition_sweeper.h"
 
 #include "broker/pipeline/request/gate.h"

@@ -222,7 +222,7 @@ static void on_timer(void *arg)
         timer_start(&g->timer, RETRY_MS);
 }
 
-/* A consumer that shares its group's offsets gets no message before the group has one. Others may have read the queue. */
+/* A consumer that shares its group's offsets gets no message before the group has one. Others may. */
 static bool begins_with_commit(const struct gather *g, struct str group)
 {
     const struct client_group *members = clients_group(g->f->clients, CLIENT_CONSUMER, group);

@@ -5,8 +5,8 @@
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/filter/filters.h"
 #include "broker/state/light/light.h"
+#include "broker/state/readers/filter_history.h"
 #include "broker/state/readers/verdicts.h"
-#include "broker/state/tables/filter_history.h"
 #include "common/json/json_put.h"
 
 #define GROUPS_MAX   1000u      /* in one answer */

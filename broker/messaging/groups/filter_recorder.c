@@ -2,7 +2,7 @@
 #include "broker/messaging/groups/filter_recorder.h"
 
 #include "broker/pipeline/request/gate.h"
-#include "broker/state/tables/filter_history.h"
+#include "broker/state/readers/filter_history.h"
 #include "proto/command.pb-c.h"
 
 static void propose_use(const struct front *f, struct str group, const struct topic *t, bool is_sql,

@@ -1,5 +1,5 @@
 /*
- * filter_recorder.h - proposes the changes of a group's filter history (broker/state/tables/filter_history.h).
+ * filter_recorder.h - proposes the changes of a group's filter history (broker/state/readers/filter_history.h).
  *
  * A filter is proposed before it judges a message, so it precedes in the log every offset that it moves. Loop thread.
  */

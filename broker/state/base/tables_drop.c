@@ -58,7 +58,8 @@ void tables_drop_group(struct state *s, struct str group, bool clean_offsets)
 
 void tables_move_offset(struct state *s, const struct offset_move *move)
 {
-    if (!move->topic->leases) /* Only leases depend on offsets, and commits are frequent. */
+    if (!move->topic->leases &&
+        move->kind == OFFSET_ADVANCED) /* These are frequent, and concern only leases. */
         return;
     for (const struct table *const *table = s->tables; *table; table++)
         if ((*table)->move_offset)

@@ -1,4 +1,4 @@
-/* verdicts.c - joins offsets, leases and dispositions (verdicts.h). It has the dispositions' row, which needs leases. */
+/* verdicts.c - see verdicts.h. It also has the dispositions' row, which needs the leases. */
 #include "broker/state/readers/verdicts.h"
 
 #include <sys/param.h>
@@ -38,8 +38,8 @@ static void move_offset(struct state *s, const struct offset_move *move)
         dispositions_erase(s, &q, first, end, DISPOSITIONS_OF_DOUBT);
         (void)dispositions_fill(s, &q, first, end, DISPOSITION_CONSUMED);
     }
-    uint64_t committed =
-        offset_or_zero(s, move->topic, q.group, q.queue_id); /* offsets.c sees to what is below. */
+    /* offsets.c sees to what is below. */
+    uint64_t committed = offset_or_zero(s, move->topic, q.group, q.queue_id);
     if (move->kind == OFFSET_REMOVED || move->is_by_operator)
         dispositions_erase(s, &q, MAX(move->offset, committed), leases->cursor,
                            DISPOSITION_BIT(DISPOSITION_SKIPPED));

@@ -19,7 +19,6 @@
 #include <utlist.h>
 
 #include "broker/state/internal.h"
-#include "broker/state/tables/filter_history.h"
 #include "broker/state/tables/request_modes.h"
 #include "broker/state/tables/topic_use.h"
 #include "common/base/table_sparse.h"
@@ -262,7 +261,6 @@ static bool account_move(struct state *s, const struct cursors *c, uint32_t queu
         if (is_accounted)
             (void)dispositions_fill(s, &q, to, from, DISPOSITION_CONSUMED);
         dispositions_erase(s, &q, to, from, undone);
-        filter_history_rewind(s, &q, to);
         return is_accounted;
     }
     if (cause != DISPOSITION_CONSUMED)
@@ -305,7 +303,7 @@ void offset_pass(struct state *s, struct topic_rec *t, struct str group, uint32_
                  struct reset_mark mark, enum disposition_kind kind)
 {
     struct cursors *c = cursors_open(s, t, group);
-    const struct progress_row *row = t->leases ? cursor_find(c, queue_id) : NULL;
+    const struct progress_row *row = cursor_find(c, queue_id);
     if (row) {
         bool is_by_operator = mark.entry == s->place.index + 1,
              is_reset = is_by_operator || offset < row->offset;

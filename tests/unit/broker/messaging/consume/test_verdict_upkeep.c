@@ -1,9 +1,10 @@
-/* What the leader proposes to keep verdicts true: a group's start, the filters in use, and the removal of old records. */
+/* What the leader proposes to keep verdicts true: a group's start, its filters, and the removal of old records. */
 #define RIG_MODULES                                                                                     \
     MODULE_disposition_sweeper, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
         MODULE_second
 #include "broker/messaging/groups/filter_recorder.h"
-#include "broker/state/tables/filter_history.h"
+#include "broker/state/readers/filter_history.h"
+#include "broker/state/tables/dispositions.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"
 
 static void begin(void)

@@ -1,5 +1,5 @@
 /* filter_history.c - changes, stores and loads the filters that groups have used; see filter_history.h. */
-#include "broker/state/tables/filter_history.h"
+#include "broker/state/readers/filter_history.h"
 
 #include <sys/param.h>
 
@@ -163,14 +163,16 @@ static void apply_use(struct state *s, const struct entry *e, const ProtobufCMes
     save(s, h);
 }
 
-void filter_history_rewind(struct state *s, const struct disposition_queue *q, uint64_t offset)
+/* When a group goes back, its filters may judge the messages from there on. */
+static void move_offset(struct state *s, const struct offset_move *move)
 {
-    struct filter_history *h = state_filter_history(s, q->group, q->topic);
+    struct filter_history *h =
+        move->kind != OFFSET_ADVANCED ? state_filter_history(s, move->group, &move->topic->t) : nullptr;
     if (!h)
         return;
     for (struct used_filter *f = h->filters; f < h->filters + h->count; f++)
-        if (q->queue_id < f->queue_count)
-            f->from[q->queue_id] = MIN(f->from[q->queue_id], offset);
+        if (move->queue_id < f->queue_count)
+            f->from[move->queue_id] = MIN(f->from[move->queue_id], move->offset);
     save(s, h);
 }
 
@@ -264,6 +266,7 @@ const struct table filter_history_table = {
     .release = release,
     .drop_topic = drop_topic,
     .drop_group = drop_group,
+    .move_offset = move_offset,
 };
 
 /* ---- reading ---- */

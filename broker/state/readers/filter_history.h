@@ -6,10 +6,10 @@
  * moved (broker/messaging/groups/filter_recorder.h). There is no history below LEVEL_OWED. Loop thread; pointers are
  * lent until the next state_apply.
  */
-#ifndef BROKER_STATE_TABLES_FILTER_HISTORY_H
-#define BROKER_STATE_TABLES_FILTER_HISTORY_H
+#ifndef BROKER_STATE_READERS_FILTER_HISTORY_H
+#define BROKER_STATE_READERS_FILTER_HISTORY_H
 
-#include "broker/state/tables/dispositions.h"
+#include "broker/state/state.h"
 #include "common/base/table.h"
 
 /* Apply enforces these, so another value needs a new level. */
@@ -26,8 +26,8 @@ struct used_filter {
     dl_pos_t until;        /* It has seen no message from this position on. Or FILTER_IN_USE. */
     uint64_t *from;        /* For each queue, it has seen no message below this offset. */
     uint32_t queue_count;
-    uint64_t
-        seen_ms; /* The loop time of its last use here, or 0. It is not replicated, and apply never reads it. */
+    /* The loop time of its last use here, or 0. It is not replicated, and apply never reads it. */
+    uint64_t seen_ms;
 };
 
 struct filter_history {
@@ -50,8 +50,5 @@ bool filter_may_have_judged(const struct used_filter *f, uint32_t queue_id, uint
                             dl_pos_t position);
 /* Returns true once a history has not fitted. From then on, a group without one may have filters. */
 bool state_filter_histories_overflowed(const struct state *s);
-
-/* For offsets.c: the group goes back to this offset, so its filters may judge the messages from there on. */
-void filter_history_rewind(struct state *s, const struct disposition_queue *q, uint64_t offset);
 
 #endif

@@ -1,5 +1,5 @@
 /* test_filter_history.c - which filters may have judged a message, the limits of a history, and its checkpoint. */
-#include "broker/state/tables/filter_history.h"
+#include "broker/state/readers/filter_history.h"
 #include "tests/unit/broker/state/checks.h"
 #include "tests/unit/broker/state/records.h"
 
