@@ -3,20 +3,24 @@
  *
  *   of a scan             broker-a:12.0.7,broker-b:3.3    an offset for each queue, in the order of their ids
  *   of a search by key    81920:broker-a:Orders           before this position, at this broker, in this topic
+ *   among timers          @1700000000000:81920:broker-a   from this due time and position on, at this broker
  */
 #include "admin/messages/browse.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
+#include "admin/messages/waiting.h"
 #include "common/base/clock.h"
 #include "common/base/cut.h"
 #include "common/base/mem.h"
 
-#define CURSOR_MAX_BYTES  (1u << 20)
-#define HITS_ASKED        100u
-#define ROCKETMQ_HITS_MAX 64u /* whatever is asked */
+#define CURSOR_MAX_BYTES   (1u << 20)
+#define TIMERS_FETCHED_MAX 16u /* at a time, each of which may become a row beyond BROWSE_ROWS_MAX_BYTES */
+#define HITS_ASKED         100u
+#define ROCKETMQ_HITS_MAX  64u /* whatever is asked */
 
 /* ---- the rows of a page ---- */
 
@@ -387,6 +391,99 @@ int browse_index(struct browse *b, struct err *err)
     if (rc == 0)
         search_topics(b, groups, topics.at, topics.count, at);
     share_names_clear(&topics);
+    free(groups);
+    return rc;
+}
+
+/* ---- waiting timers ---- */
+
+bool browse_is_among_timers(const char *cursor)
+{
+    return cursor && *cursor == '@';
+}
+
+/* Returns false if the timer's row shows that it does not match, which saves fetching it. */
+static bool timer_may_match(const struct scan_filter *f, const struct json *row)
+{
+    struct str keys = json_get_str(row, "keys");
+    return !scan_can_use_index(f) || find_same_id(json_get_str(row, "msgId"), f->key) ||
+           (keys.len > 0 && memmem(keys.p, keys.len, f->key, strlen(f->key)));
+}
+
+static int take_timer(struct browse *b, const struct route_broker *group, const struct json *row,
+                      struct err *err)
+{
+    struct answer answer;
+    struct stored m;
+    int rc = find_at(b->site, group, (uint64_t)json_get_i64(row, "commitLogOffset", 0), &answer, &m, err);
+    if (rc != 0)
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    struct stored due = m;
+    due.queue_id = (int32_t)json_get_i64(row, "queueId", 0);
+    enum content_verdict verdict = scan_verdict(&b->filter, &due);
+    b->scanned++;
+    b->tally.of[verdict]++;
+    if (verdict == CONTENT_MATCH)
+        add_row(b, (struct browse_row){0}, group->name, &m);
+    answer_release(&answer);
+    return 0;
+}
+
+/* Returns 1 if the page has ended before the group's last timer. It asks for no more than the page has room for. */
+static int search_timers(struct browse *b, const struct route_broker *group, struct waiting_cursor *at,
+                         struct err *err)
+{
+    const struct waiting_query query = {.kind = WAITING_TIMERS, .topic = b->filter.topic};
+    int rc = 0;
+    for (bool is_first = true; rc == 0 && !at->is_at_end; is_first = false) {
+        if (!is_first && !has_budget(b, b->scanned))
+            return 1;
+        struct json_doc *page = NULL;
+        struct waiting_cursor next = *at;
+        bool has_room = !is_full(b);
+        uint32_t max = has_room ? MIN(b->limit - b->count,
+                                      scan_can_use_index(&b->filter) ? BROWSE_ROWS_MAX : TIMERS_FETCHED_MAX)
+                                : 1;
+        rc = waiting_page(b->site, group, &query, &next, max, &page, err);
+        const struct json *row = site_first(page, "messages");
+        for (const struct json *r = has_room ? row : NULL; r && rc == 0; r = r->next)
+            rc = timer_may_match(&b->filter, r) ? take_timer(b, group, r, err) : 0;
+        if (row && !has_room)
+            rc = 1;
+        else
+            *at = next;
+        json_free(page);
+    }
+    return rc;
+}
+
+int browse_timers(struct browse *b, struct err *err)
+{
+    struct waiting_cursor at = {0};
+    struct str left = str_of(b->cursor ? b->cursor + 1 : "0:0:");
+    if (!str_to_i64(str_cut(&left, ':'), &at.due_ms) || !str_to_i64(str_cut(&left, ':'), &at.position))
+        return wrong_cursor(b->cursor, err);
+    struct route *groups = NULL;
+    int rc = site_brokers(b->site, &groups, err);
+    b->begun_ms = clock_mono_ms();
+    for (uint32_t i = 0; rc == 0 && i < groups->broker_count && !b->next; i++) {
+        const struct route_broker *g = &groups->brokers[i];
+        int order = left.len > 0 ? strcmp(g->name, left.p) : 1;
+        if (order < 0 || missing_has(&b->missing, g->name) ||
+            (b->filter.broker && strcmp(b->filter.broker, g->name) != 0))
+            continue;
+        if (order > 0)
+            at = (struct waiting_cursor){0};
+        struct err why;
+        int ended = search_timers(b, g, &at, &why);
+        if (ended < 0 && ended != ERR_UNSUPPORTED) /* RocketMQ's brokers list no timers. */
+            missing_add(&b->missing, g->name, &why);
+        if (ended != 1)
+            continue;
+        struct bld text = bld_of(CURSOR_MAX_BYTES);
+        bld_fmt(&text, "@%" PRId64 ":%" PRId64 ":%s", at.due_ms, at.position, g->name);
+        b->next = bld_take(&text);
+    }
     free(groups);
     return rc;
 }

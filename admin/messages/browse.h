@@ -62,6 +62,10 @@ int browse_index(struct browse *b, struct err *err) MUSTCHECK;
 int browse_list_topics(const struct browse *b, struct share_names *topics, struct err *err) MUSTCHECK;
 /* The one message with this offset id. Finding none is no error. */
 int browse_offset_id(struct browse *b, const char *id, struct err *err) MUSTCHECK;
+/* The timers that wait for filter.topic, by broker group and due time. With a limit of 0 it only sets `next`, if any
+ * may match. They have cursors of their own, which browse_is_among_timers recognizes. */
+int browse_timers(struct browse *b, struct err *err) MUSTCHECK;
+bool browse_is_among_timers(const char *cursor);
 /* Frees the page. The first part of `b` stays, so that it can take another page. */
 void browse_release(struct browse *b);
 

@@ -121,6 +121,11 @@ static int read_scan_page(struct finder *f, struct err *)
     return 0;
 }
 
+static int read_timer_page(struct finder *f, struct err *err)
+{
+    return f->is_found_by_position ? 0 : browse_timers(&f->browse, err);
+}
+
 static bool has_enough(const struct finder *f)
 {
     return f->hits == f->hits_max || stop_is_requested() || stream_has_no_reader(stdout);
@@ -282,10 +287,17 @@ static int search_topic(struct finder *f, struct err *err)
     return rc;
 }
 
+/* The timers that wait for the topic come last. */
 static int search_one_topic(struct finder *f, struct err *err)
 {
+    struct browse *b = &f->browse;
     int rc = check_broker(f, err);
-    return rc != 0 ? rc : search_topic(f, err);
+    if (rc == 0 && !browse_is_among_timers(b->cursor)) {
+        rc = search_topic(f, err);
+        if (rc != 0 || f->cursor)
+            return rc;
+    }
+    return rc != 0 ? rc : read_pages(f, read_timer_page, err);
 }
 
 static void set_cursor(struct finder *f, const char *topic, const char *in_topic)
