@@ -1,6 +1,8 @@
 /* group_verdicts.c - see group_verdicts.h. All but a subscription at a level below LEVEL_OWED comes from the log. */
 #include "broker/messaging/consume/group_verdicts.h"
 
+#include <sys/param.h>
+
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/filter/filters.h"
@@ -138,7 +140,7 @@ static void put_group(struct listing *l, struct str group)
     jw_end_object(l->w);
 }
 
-/* The offsets are those of the lite topic, where no reset is recorded. */
+/* The offsets are those of the lite topic. Its cursor knows only what was acknowledged since the last seek. */
 static void put_lite_group(struct listing *l, const struct light_queue *q, uint64_t offset, struct str group)
 {
     struct light_progress progress = light_progress(l->f->state, q, group);
@@ -148,8 +150,15 @@ static void put_lite_group(struct listing *l, const struct light_queue *q, uint6
     jw_put_str(l->w, "group", group);
     jw_put_u64(l->w, "liteOffset", offset);
     jw_put_u64(l->w, "offset", progress.offset);
+    const struct disposition *skip =
+        state_disposition(l->f->state, &(struct disposition_queue){group, l->topic, (uint32_t)l->m->queue_id},
+                          l->m->queue_offset);
     if (offset < progress.offset || (delivery && delivery->acked)) {
-        jw_put_cstr(l->w, "disposition", "lite");
+        jw_put_u64(l->w, "cursor", MAX(progress.offset, offset + 1));
+        if (skip && skip->kind == DISPOSITION_SKIPPED)
+            put_disposition(l->w, skip->kind, skip->earliest_ms, skip->latest_ms);
+        else
+            jw_put_cstr(l->w, "disposition", offset >= progress.acked_from ? "consumed" : "lite");
     } else if (delivery) {
         uint64_t until_ms = lite_blocked_until(&progress, now_ms);
         jw_put_u64(l->w, "attempt", delivery->attempts);

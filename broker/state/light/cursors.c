@@ -6,7 +6,9 @@
 
 #define DELIVERY_BYTES    18u
 #define ATTEMPT_ID_BYTES  8u /* They follow the deliveries if the lease has an attempt id. */
-#define CURSOR_RECORD_MAX (24 + LITE_POP_MAX * DELIVERY_BYTES + ATTEMPT_ID_BYTES)
+#define CURSOR_RECORD_MAX (32 + LITE_POP_MAX * DELIVERY_BYTES + ATTEMPT_ID_BYTES)
+
+#define HAS_ACKED_FROM (UINT64_C(1) << 63) /* In a record's version: that member follows it. */
 
 /* The bits of a delivery's last byte. */
 enum { SUSPENDED = 1, UNANSWERED = 2 };
@@ -36,6 +38,7 @@ struct light_progress light_progress(const struct state *s, const struct light_q
 {
     const struct light_group *g = q ? light_group_find(s, q->topic_uid, group) : NULL;
     struct light_progress p = {.offset = light_min(s, q)};
+    p.acked_from = p.offset;
     if (!g)
         return p;
     const struct light_cursor *c = find(q, g->id);
@@ -44,9 +47,11 @@ struct light_progress light_progress(const struct state *s, const struct light_q
                  by_position = rows_offset_at(q, g->reset_position);
         p.offset = MAX(p.offset, MIN(by_time, by_position));
         p.version = g->reset_index;
+        p.acked_from = p.offset;
         return p;
     }
-    p = (struct light_progress){MAX(p.offset, c->offset), c->version, true, c->lease};
+    p = (struct light_progress){MAX(p.offset, c->offset), c->version, true, c->lease,
+                                c->acked_from > 0 ? c->acked_from - 1 : c->offset};
     for (const struct lite_delivery *d; (d = lite_delivery_at(p.lease, p.offset)) && d->acked;)
         p.offset++;
     return p;
@@ -109,7 +114,9 @@ static size_t encode(const struct light_cursor *c, uint8_t fields[CURSOR_RECORD_
 {
     struct wr w = wr_of(fields, CURSOR_RECORD_MAX);
     wr_le64(&w, c->offset);
-    wr_le64(&w, c->version);
+    wr_le64(&w, c->version | (c->acked_from > 0 ? HAS_ACKED_FROM : 0));
+    if (c->acked_from > 0)
+        wr_le64(&w, c->acked_from);
     if (c->lease)
         wr_le64(&w, c->lease->first);
     for (uint32_t i = 0; c->lease && i < c->lease->count; i++) {
@@ -155,6 +162,8 @@ bool cursor_put(struct state *s, const struct entry *e, struct light_queue *q, c
         return false;
     }
     c = c ? c : add(s, q, g->id);
+    if (s->level >= LEVEL_OWED && (c->acked_from == 0 || c->version < g->reset_index))
+        c->acked_from = offset + 1;
     c->offset = offset;
     c->version = e->index;
     set_lease(s, c, lease);
@@ -178,6 +187,9 @@ void cursor_seek(struct state *s, const struct entry *e, struct light_queue *q, 
         uint64_t from = p.is_stored ? p.offset : light_end(q);
         offset = from - MIN(from, seek->value);
     }
+    struct light_cursor *c = find(q, g->id);
+    if (c)
+        c->acked_from = 0;
     (void)cursor_put(s, e, q, g, offset, NULL);
 }
 
@@ -218,6 +230,8 @@ int cursor_load(struct state *s, struct light_queue *q, uint64_t group_id, struc
     struct light_cursor *c = add(s, q, group_id);
     c->offset = rd_le64(value);
     c->version = rd_le64(value);
+    c->acked_from = c->version & HAS_ACKED_FROM ? rd_le64(value) : 0;
+    c->version &= ~HAS_ACKED_FROM;
     uint64_t first = rd_left(value) > 0 ? rd_le64(value) : 0;
     size_t count = rd_left(value) / DELIVERY_BYTES, rest = rd_left(value) % DELIVERY_BYTES;
     if (value->bad || (rest != 0 && (rest != ATTEMPT_ID_BYTES || count == 0)) || count > LITE_POP_MAX ||

@@ -67,5 +67,5 @@ void light_import_offset(struct state *s, const struct entry *e, struct light_na
         g = light_group_add(s, IMPORTED_GROUP + id, name.topic_uid, op->group);
         light_group_save(s, g);
     }
-    ENSURE(cursor_put(s, e, q, g, op->offset, NULL));
+    cursor_seek(s, e, q, g, &(Ledgermq__Command__LightSeek){.origin = LIGHT_AT_OFFSET, .value = op->offset});
 }

@@ -132,6 +132,7 @@ struct light_progress {
     uint64_t version;         /* the entry that last changed this progress; 0 if none has */
     bool is_stored;           /* Otherwise `offset` is only where the group would begin. */
     struct lite_lease *lease; /* may be NULL */
+    uint64_t acked_from; /* From here to `offset`, only acknowledgements and skips have passed messages. */
 };
 
 /* Returns how far the group has consumed the queue, which may be NULL. */

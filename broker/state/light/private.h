@@ -16,6 +16,7 @@ enum light_record { RECORD_CHUNK, RECORD_QUEUE, RECORD_CURSOR, RECORD_HOLD };
 struct light_cursor {
     struct light_cursor *next;
     uint64_t group_id, offset, version;
+    uint64_t acked_from; /* 1 more than light_progress.acked_from; 0 until the cursor is put at LEVEL_OWED */
     struct lite_lease *lease;
 };
 

@@ -119,6 +119,21 @@ def start_one(root):
     return client
 
 
+def a_lite_group_has_verdicts_too(root):
+    client = start_one(root)
+    client.call(PUT_TOPIC, {"topic": "sessions", "attributes": "+message.type=LITE"})
+    client.call(PUT_GROUP, body=json.dumps({"groupName": "chat", "attributes": {"+lite.bind.topic": "sessions"}}).encode())
+    until(lambda: "sessions" in admin("topicList").split(), "the topic is registered")
+    consumer = LiteConsumer(client, "c")
+    consumer.subscribe("PARTIAL_ADD", "a")
+    for number in 10, 11:
+        send(client, "sessions", number, f"k{number}", __LITE_TOPIC="a")
+    assert consumer.take() == b"body 10"
+    assert [reasons(key, "sessions") for key in ("k10", "k11")] == [{"chat": "acknowledged"}, {"chat": "behind"}]
+    admin("resetLiteOffset", "-g", "chat", "-p", "sessions", "-s", "now", "--discard")
+    assert reasons("k11", "sessions") == {"chat": "beyond"}
+
+
 def numbers(found):
     return [int(m["msgId"], 16) for m in found]
 
@@ -160,7 +175,17 @@ def a_topic_is_covered_by_the_page_that_begins_it(root):
     assert [(page["covered"], page["left"], len(page["rows"])) for page in (first, second)] == [(1, 0, 1), (0, 0, 1)]
 
 
+def a_waiting_timer_is_found_in_its_topic(root):
+    start_one(root)
+    for condition in ["body"], ["--key", "order-7"]:
+        assert numbers(lines("message", "find", "T", *condition)[0]) == in_parts("T", *condition) == [1, 0, 4, 5]
+    (timer,), _ = lines("message", "find", "T", "--id", f"{5:032X}")
+    assert lines("message", "find", "T", "--id", timer["offsetMsgId"])[0] == [timer]
+    assert lines("message", "find", "U", "--key", "later")[0] == lines("message", "find", "T", "--key", "late")[0] == []
+    assert "broker-s/waiting" in admin("message", "find", "T", "body 4")
+
+
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in (
-        verdicts_outlive_the_leader, a_key_names_all_its_messages, a_search_spans_topics,
-        a_topic_is_covered_by_the_page_that_begins_it)]))
+        verdicts_outlive_the_leader, a_lite_group_has_verdicts_too, a_key_names_all_its_messages, a_search_spans_topics,
+        a_topic_is_covered_by_the_page_that_begins_it, a_waiting_timer_is_found_in_its_topic)]))

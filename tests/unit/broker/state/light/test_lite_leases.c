@@ -101,6 +101,29 @@ START_TEST(a_pop_leases_the_next_messages)
 }
 END_TEST
 
+static uint64_t acked_from(void)
+{
+    restart();
+    return progress("a", "g").acked_from;
+}
+
+START_TEST(only_acknowledgements_since_the_upgrade_and_the_last_seek_are_proven)
+{
+    pop(1, 0);
+    EXPECT(ANSWER(ACK, 0) == 0 && acked_from() == 1);
+    raise_level(LEVEL_OWED);
+    pop(2, ATTEMPT);
+    EXPECT(acked_from() == 1 && ANSWER(ACK, 1) == 0 && ANSWER(ACK, 2) == 0 && acked_from() == 1);
+    EXPECT(seek("a", "g", LIGHT_AT_OFFSET, 7) == 0 && acked_from() == 7);
+    pop(1, 0);
+    EXPECT(ANSWER(ACK, 7) == 0 && acked_from() == 7);
+    EXPECT(seek("", "g", LIGHT_AT_TIME, UINT64_MAX) == 0 && acked_from() == MESSAGES);
+    fill("a", 1);
+    pop(1, 0);
+    EXPECT(ANSWER(ACK, MESSAGES) == 0 && acked_from() == MESSAGES);
+}
+END_TEST
+
 START_TEST(a_take_is_void_unless_the_progress_is_as_the_leader_saw_it)
 {
     fill("short", 3);
@@ -467,6 +490,7 @@ int main(void)
     Suite *suite = suite_create("lite leases");
     TCase *tc = add_case(suite, "lite leases", open_queue, teardown);
     tcase_add_test(tc, a_pop_leases_the_next_messages);
+    tcase_add_test(tc, only_acknowledgements_since_the_upgrade_and_the_last_seek_are_proven);
     tcase_add_test(tc, a_take_is_void_unless_the_progress_is_as_the_leader_saw_it);
     tcase_add_test(tc, a_pop_has_a_limited_number_of_takes);
     tcase_add_test(tc, a_redelivery_counts_an_attempt_and_gets_a_new_handle);
