@@ -43,6 +43,7 @@ struct row {
     struct waiter_list waiters;
     TAILQ_ENTRY(row) link; /* in gather.next */
     bool is_next;          /* waits for the next entry */
+    bool is_of_tool;       /* as in OffsetCommit */
     struct part *part;     /* It is NULL unless an offset of the row is in the entry that was proposed. */
     uint32_t topic_uid, queue_id;
     UT_hash_handle hh;
@@ -193,6 +194,8 @@ static struct batch *take_rows(struct gather *g, Ledgermq__Command__OffsetCommit
         c->offset = row->offset;
         c->reset = row->reset;
         c->start = row->start;
+        c->is_of_tool = row->is_of_tool;
+        row->is_of_tool = false;
     }
     return batch;
 }
@@ -276,6 +279,13 @@ static struct row *find_unstored(const struct gather *g, struct str group, struc
         return NULL;
     struct row *row = row_find(g, key, make_key(key, group, t->uid, queue_id));
     return row && row->reset >= last_reset(g, group, topic, queue_id) ? row : NULL;
+}
+
+void gather_note_tool(struct gather *g, struct str group, struct str topic, uint32_t queue_id)
+{
+    struct row *row = find_unstored(g, group, topic, queue_id);
+    if (row && row->is_next && state_level(g->f->state) >= LEVEL_OWED)
+        row->is_of_tool = true;
 }
 
 int gather_offset(const struct gather *g, struct str group, struct str topic, uint32_t queue_id,

@@ -32,6 +32,8 @@ typedef void (*gather_fn)(void *arg, int err, const struct state_result *refused
  *                  again, and the consumer has not noticed. Stored, it would hide messages from the group */
 int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t queue_id, uint64_t offset,
                   gather_fn done, void *arg);
+/* The offset that was just given came from a tool, so no verdict may take it for a consumption. */
+void gather_note_tool(struct gather *g, struct str group, struct str topic, uint32_t queue_id);
 /* What the offset will be when everything gathered is applied, else what the state has: a consumer reads what it has
  * told. ERR_NOT_FOUND: the group has none. */
 int gather_offset(const struct gather *g, struct str group, struct str topic, uint32_t queue_id,

@@ -401,6 +401,8 @@ void ordinary_commit_offset(struct request *req)
         struct pending *p = waits ? gate_keep(req) : NULL;
         int rc = deferral_commit(handlers->pulling->deferrals, req->kept, &name, (uint64_t)offset,
                                  waits ? on_committed : NULL, p);
+        if (rc == 0 && waits && precedes_reset(req->cmd))
+            gather_note_tool(handlers->gather, group, q.topic, name.queue_id);
         if (rc == ERR_NO_PERMISSION && waits) {
             reply_code(&p->reply, precedes_reset(req->cmd) ? RC_SUCCESS : RC_SUBSCRIPTION_NOT_EXIST,
                        "not stored: the members of the group have different filters, and the sender's is not "

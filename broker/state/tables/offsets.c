@@ -420,7 +420,10 @@ static bool commit_one(struct state *s, const Ledgermq__Command__OffsetCommit *c
     struct progress_row *row = commit->passed_earlier_pieces ? cursor_find(c, commit->queue_id) : NULL;
     if (!commit->passed_earlier_pieces) {
         put_start(s, t, c, commit);
-        offset_put(s, t, group, commit->queue_id, commit->offset, mark_after(s, mark, commit->offset));
+        bool is_doubtful =
+            commit->is_of_tool && commit->offset > offset_or_zero(s, t, group, commit->queue_id);
+        offset_pass(s, t, group, commit->queue_id, commit->offset, mark_after(s, mark, commit->offset),
+                    is_doubtful ? DISPOSITION_UNKNOWN : DISPOSITION_CONSUMED);
     } else if (row && row->offset == 0) {
         row->passed_earlier_pieces = true;
         cursor_save(s, c, row);

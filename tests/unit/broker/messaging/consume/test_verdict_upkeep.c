@@ -47,6 +47,19 @@ START_TEST(a_start_is_known_only_for_a_consumer_that_shares_the_offsets)
 }
 END_TEST
 
+/* Unlike a consumer, RocketMQ's tool names no broker. */
+START_TEST(a_commit_of_rocketmqs_tool_is_no_consumption)
+{
+    commit("g", "T", 0, 0);
+    succeeds(call(UPDATE_CONSUMER_OFFSET, "consumerGroup", "g", "topic", "T", "queueId", "0", "commitOffset",
+                  "2", "bname", "broker-a"));
+    commit("g", "T", 0, 6);
+    commit_one_way(8);
+    const struct disposition *range = first_range("g");
+    ck_assert(range && range->kind == DISPOSITION_UNKNOWN && range->first == 2 && range->end == 6);
+}
+END_TEST
+
 START_TEST(a_record_goes_with_its_messages)
 {
     commit("g", "T", 0, 4);
@@ -85,6 +98,7 @@ int main(void)
     Suite *suite = suite_create("upkeep of verdicts");
     TCase *tc = add_case(suite, "upkeep", begin, end_clocked);
     tcase_add_test(tc, a_start_is_known_only_for_a_consumer_that_shares_the_offsets);
+    tcase_add_test(tc, a_commit_of_rocketmqs_tool_is_no_consumption);
     tcase_add_test(tc, a_record_goes_with_its_messages);
     tcase_add_test(tc, a_filter_is_recorded_once_and_ends_when_only_others_come);
     return run_suite(suite);
