@@ -34,10 +34,12 @@ in the codes and fields of responses, and in the properties of messages.
 CATALOG_HEAD = """
 ## Requests, fields, properties and attributes
 
-[The catalog](../../tests/conformance/catalog.txt) says of each request, header field, system property and attribute of RocketMQ 4.9 and 5.x
-whether it is honoured, has no effect, or is refused. A refusal names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
+[The catalog](../../tests/conformance/catalog.txt) says of each request, header field, system property and attribute
+of RocketMQ 4.9 and 5.x whether it is honoured, has no effect, or is refused.
+A refusal names it, with code 3 for a request or field, 13 for a property and 29 for an attribute.
 
-Most refused requests serve RocketMQ's controllers, slaves, filter servers or an [unsupported subcommand](mqadmin.md#unsupported-rocketmq-subcommands).
+Most refused requests serve RocketMQ's controllers, slaves, filter servers or an
+[unsupported subcommand](mqadmin.md#unsupported-rocketmq-subcommands).
 Attributes have [their own page](objects.md). These properties and fields are refused, wholly or in part:
 """
 

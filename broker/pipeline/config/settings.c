@@ -127,10 +127,9 @@ const struct conf_row settings_rows[] = {
     CONF_BOOL_ROW("acceptLostSegments", accept_lost_segments, "false",
                   "start although the oldest segments and their index files are lost, and skip those "
                   "messages; for one start, when no replica has them"),
-    CONF_INT_ROW(
-        "levelMax", level_max, "0", 0, 1000000, NULL,
-        "highest feature level of the group, at least 20; 20 keeps a rollback to 0.8.0 possible; "
-        "0: no limit; see docs/operate/runbook.md"),
+    CONF_INT_ROW("levelMax", level_max, "0", 0, 1000000, NULL,
+                 "highest feature level of the group, at least 20; 20 keeps a rollback to 0.8.0 possible; "
+                 "0: no limit; see docs/operate/runbook.md"),
     CONF_BOOL_ROW(
         "awaitMigration", await_migration, "false",
         "true: a group without messages neither registers nor takes sends until mqmigrate has filled it"),

@@ -249,7 +249,7 @@ def rotate_a_running_producers_key(operator):
     create_second, delete_first = steps_of(text)
     operator.type("mqadmin role allow clerks --topic Payments --actions Pub\n"
                   "mqadmin user create clerk --roles clerks --generate --passwordFile clerk.key")
-    command = "mqadmin produce Payments --accessKeyFile clerk.key".split()
+    command = ["mqadmin", "produce", "Payments", "--accessKeyFile", "clerk.key"]
     with subprocess.Popen(command, cwd=operator.root, env=operator.env, stdin=subprocess.PIPE, bufsize=0) as producer:
         def sends_as(user):
             producer.stdin.write(b"paid\n")
