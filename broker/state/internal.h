@@ -308,6 +308,7 @@ struct state {
     struct claim_mark *claim_marks; /* a hash table */
     struct dispositions dispositions;
     struct filter_histories filter_histories;
+    struct replay_rec *replays; /* a hash table */
     struct peer_groups peer_groups;
     struct retention_state retention;
     struct receipt_row *receipts;                  /* a hash table */

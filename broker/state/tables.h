@@ -109,7 +109,8 @@ struct table {
                         row(readers) row(history_change) row(pop_filters) row(peer_groups) row(archive)     \
                             row(archive_objects) row(archived_topics) row(static_topics)                    \
                                 row(deleted_static_topics) row(retention) row(catalogue) row(receipts)      \
-                                    row(identity) row(claim_marks) row(carried) row(last_due)
+                                    row(identity) row(claim_marks) row(carried) row(last_due)               \
+                                        row(redeliveries)
 
 #define TABLE_DECLARE(name) extern const struct table name##_table;
 TABLES(TABLE_DECLARE)

@@ -2,10 +2,14 @@
 #include "broker/pipeline/message/retry.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "broker/pipeline/message/parking.h"
 #include "broker/state/base/names.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/redelivery.h"
+
+#define ORIGIN_MAX_BYTES 64u /* A longer id is no broker's, and is cut. */
 
 /* Clients show a retry to their listener as a message of RETRY_TOPIC. In an ordinary topic that property is its
  * sender's, who could pass his message off as one of a topic to which he may not send. Whoever sends to a retry topic
@@ -28,11 +32,38 @@ struct str retry_properties(const struct sockaddr_in *store_host, const struct m
     if (origin.len == 0)
         origin = str_of(id);
     /* A dead letter that is sent again with its properties is not to wait. The DELAY of others: park_message. */
-    int len = snprintf(more, sizeof more, PROP_RETRY_TOPIC "\1%.*s\2" PROP_ORIGIN_ID "\1%.*s\2%s",
-                       (int)topic.len, topic.p, (int)(origin.len < 64 ? origin.len : 64), origin.p,
-                       dead ? PROP_DELAY "\0010\2" : "");
+    int len =
+        snprintf(more, sizeof more, PROP_RETRY_TOPIC "\1%.*s\2" PROP_ORIGIN_ID "\1%.*s\2%s", (int)topic.len,
+                 topic.p, (int)MIN(origin.len, ORIGIN_MAX_BYTES), origin.p, dead ? PROP_DELAY "\0010\2" : "");
     ENSURE((size_t)len < sizeof more);
     return properties_with(m->properties,
                            (const char *[]){PROP_RETRY_TOPIC, PROP_ORIGIN_ID, PROP_DELAY, NULL},
                            (struct str){more, (size_t)len}, text);
+}
+
+bool retry_names_topic(const struct message *m)
+{
+    return !str_eq(first_topic(m), m->topic);
+}
+
+struct str retry_redelivered_properties(const struct message *m, const char *offset_id, const char *mark,
+                                        uint8_t *text)
+{
+    struct str origin = message_property(m->properties, PROP_ORIGIN_ID);
+    /* In an ordinary topic the property is left over from the message of which its sender has made it. */
+    if (origin.len == 0 || !retry_names_topic(m))
+        origin = str_of(offset_id);
+    origin.len = MIN(origin.len, ORIGIN_MAX_BYTES);
+    uint8_t more[TOPIC_NAME_MAX + 4 * ORIGIN_MAX_BYTES];
+    struct wr w = wr_of(more, sizeof more);
+    int rc = props_put(&w, STR(PROP_RETRY_TOPIC), first_topic(m));
+    rc = rc != 0 ? rc : props_put(&w, STR(PROP_ORIGIN_ID), origin);
+    rc = rc != 0 ? rc : props_put(&w, STR(PROP_REDELIVERY), str_of(mark));
+    if (rc == 0 && message_property(m->properties, PROP_UNIQ_KEY).len == 0)
+        rc = props_put(&w, STR(PROP_UNIQ_KEY), origin);
+    if (rc != 0 || w.full)
+        return (struct str){NULL, 0};
+    return properties_with(
+        m->properties, (const char *[]){PROP_RETRY_TOPIC, PROP_ORIGIN_ID, PROP_DELAY, PROP_REDELIVERY, NULL},
+        (struct str){(const char *)more, (size_t)(w.p - more)}, text);
 }

@@ -1,4 +1,4 @@
-/* retry.h - the properties of a message that is stored again as a retry or as a dead letter. A pure function. */
+/* retry.h - the properties of a message that is stored again as a retry or as a dead letter. Pure functions. */
 #ifndef BROKER_MESSAGE_RETRY_H
 #define BROKER_MESSAGE_RETRY_H
 
@@ -8,5 +8,11 @@
  * written to `text`, which has MESSAGE_PROPERTIES_MAX bytes. Returns {NULL, 0} if they do not fit. */
 struct str retry_properties(const struct sockaddr_in *store_host, const struct message *m, bool dead,
                             uint8_t *text);
+/* Returns true if a retry or dead letter says to which topic it was sent first. */
+bool retry_names_topic(const struct message *m);
+/* As retry_properties, for a message that an operator delivers again. `mark` becomes its PROP_REDELIVERY. If its sender
+ * gave it no id, it keeps its first offset id as that. */
+struct str retry_redelivered_properties(const struct message *m, const char *offset_id, const char *mark,
+                                        uint8_t *text);
 
 #endif

@@ -16,6 +16,7 @@
 #include "broker/protocols/monitor/group_metrics.h"
 #include "broker/protocols/monitor/quota_rows.h"
 #include "broker/state/leases/leases.h"
+#include "broker/state/tables/redeliveries.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -83,6 +84,7 @@ static void add_queue(struct inventory *v, const struct topic *t, uint32_t queue
     uint64_t newest_ms = has_dead ? state_store_time(v->f->state, name, queue_id, max - 1) : 0;
     sums->end += max;
     sums->kept += max - min;
+    sums->waiting += state_letters_waiting(v->f->state, t, queue_id);
     if (newest_ms > sums->newest_ms)
         sums->newest_ms = newest_ms;
     inventory_row_of_queue(&v->sheet, t, queue_id, min, max);

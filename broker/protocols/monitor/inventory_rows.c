@@ -119,6 +119,11 @@ static void offer_dead_letters(const struct sheet *s, const char *group, const s
         GAUGE("ledgermq_dead_letter_age_seconds", "age of the group's newest dead letter"),
         {0},
     };
+    static const struct family waiting[] = {
+        GAUGE("ledgermq_dead_letters_waiting", "dead letters that are neither resent nor discarded"),
+        {0},
+    };
+    series_offer(s->series, waiting, sums->waiting, &sums->waiting, "consumer_group=\"%s\"", group);
     uint64_t ms = age_ms(s, sums->newest_ms), rank = sums->kept > 0 && ms < DEAD_LETTER_NEW_MS ? URGENT : 0;
     series_offer(s->series, count, rank, &sums->end, "consumer_group=\"%s\",is_system=\"%s\"", group,
                  word(is_system_group(group)));

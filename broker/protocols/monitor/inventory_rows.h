@@ -32,7 +32,7 @@ struct sheet {
 /* Sums over the queues of a topic. */
 struct topic_sums {
     uint64_t end, kept;
-    uint64_t newest_ms; /* of dead letters only */
+    uint64_t newest_ms, waiting; /* of dead letters only */
 };
 
 struct reader_sums {

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "broker/messaging/consume/gather.h"
+#include "broker/messaging/consume/redelivery.h"
 #include "broker/messaging/produce/entry.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/creation/create.h"
@@ -53,18 +53,9 @@ static void find_way(const struct group *g, const struct message *m, struct back
                                   clock_wall_ms());
 }
 
-/* Lag counts from an offset. Without one, retries that no member reads would wait unseen. */
-static void start_retry_topic(const struct back *b)
-{
-    const struct send_handlers *handlers = b->request->user;
-    uint64_t min, max, offset;
-    if (gather_offset(handlers->gather, str_of(b->group), str_of(b->topic), 0, &offset) != 0 &&
-        state_queue_bounds(handlers->f->state, str_of(b->topic), 0, &min, &max) == 0)
-        (void)gather_commit(handlers->gather, str_of(b->group), str_of(b->topic), 0, min, NULL, NULL);
-}
-
 static void store_back(struct pending *p, const struct message *was, struct back *b)
 {
+    const struct send_handlers *handlers = p->user;
     const struct front *f = p->context;
     uint8_t properties[MESSAGE_PROPERTIES_MAX];
     struct message m = *was;
@@ -90,7 +81,7 @@ static void store_back(struct pending *p, const struct message *was, struct back
         ENSURE(entry);
     }
     if (is_delayed)
-        start_retry_topic(b);
+        redelivery_start_lag(f, handlers->gather, str_of(b->group), str_of(b->topic));
     gate_propose_kept(p, is_delayed ? CMD_MESSAGE_LATER : CMD_MESSAGES, entry, gate_reply_result);
 }
 

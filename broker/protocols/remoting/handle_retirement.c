@@ -17,6 +17,7 @@
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/light/light.h"
 #include "broker/state/static/static.h"
+#include "broker/state/tables/redeliveries.h"
 #include "broker/state/tables/resizes.h"
 #include "broker/storage/retention/cut.h"
 #include "common/base/clock.h"
@@ -137,9 +138,13 @@ static bool write_reader(struct answer *a)
 static void put_counts(struct answer *a, const struct topic *t)
 {
     struct cut *cut = cut_whole_topic(a->f->state, t);
-    uint64_t stored = 0;
-    for (uint32_t id = 0; id < cut->queue_count; id++)
+    uint64_t stored = 0, waiting = 0;
+    for (uint32_t id = 0; id < cut->queue_count; id++) {
         stored += cut->queues[id].end;
+        waiting += state_letters_waiting(a->f->state, t, id);
+    }
+    if (str_starts(str_of(t->name), DLQ_PREFIX))
+        jw_put_u64(&a->w, FIELD_WAITING, waiting);
     jw_put_u64(&a->w, "messages", cut->messages);
     jw_put_u64(&a->w, "stored", stored);
     cuts_free(&cut);

@@ -87,6 +87,8 @@ enum cmd_kind {
     CMD_LOG_CARRY = 80,
     CMD_DISPOSITIONS_TRIM = 81,
     CMD_FILTER_USE = 82,
+    CMD_REDELIVERY = 85,
+    CMD_LETTERS_SETTLE = 86,
     CMD_UNKNOWN, /* the first number that is free */
     /* MESSAGES that a replica with ASYNC_FLUSH may acknowledge before it has synced them. From LEVEL_MEMBERS on. */
     CMD_MESSAGES_LAZY = 256 + CMD_MESSAGES,

@@ -11,6 +11,7 @@
 #include "broker/pipeline/creation/create.h"
 #include "broker/state/archive/archive.h"
 #include "broker/state/tables/drains.h"
+#include "broker/state/tables/redeliveries.h"
 #include "broker/storage/retention/owed.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "broker/storage/retention/unread_light.h"
@@ -87,6 +88,8 @@ static uint64_t first_unread(const struct unread_survey *s, const struct topic *
     uint64_t offset;
     if (s->pass == PASS_READERS)
         return first_unread_of_row(find_row(s, t, group), t, r->queue_id);
+    if (r->kind != HOLDER_POLICY && group.len == 0 && topic_is_kept_for_operator(t))
+        return state_first_unsettled(s->f->state, t, r->queue_id);
     if (s->pass != PASS_OFFSETS)
         return 0;
     if (state_offset(s->f->state, group, str_of(t->name), r->queue_id, &offset) != 0)
@@ -379,12 +382,6 @@ static void next_subscriber(struct unread_survey *s)
     }
 }
 
-/* Transactions that were given up wait for an operator, as dead letters do. */
-static bool waits_for_operator(const struct topic *t)
-{
-    return str_starts(str_of(t->name), DLQ_PREFIX) || str_is(str_of(t->name), TOPIC_GIVEN_UP);
-}
-
 /* A group is owed its retries before it has ever read one. */
 static void begin_retries(struct unread_survey *s, const struct topic *t)
 {
@@ -405,7 +402,9 @@ static void begin_other_holder(struct unread_survey *s, const struct topic *t, b
         memcpy(s->reader.name.topic, t->name, t->name_len);
     } else if (str_starts(str_of(t->name), RETRY_PREFIX)) {
         begin_retries(s, t);
-    } else if (owed->keeps_unread && !has_reader && waits_for_operator(t)) {
+    } else if (owed->keeps_unread && topic_is_kept_for_operator(t) &&
+               (!has_reader || str_is(str_of(t->name), TOPIC_GIVEN_UP))) {
+        /* A group that reads dead letters handles them, but no consumer can decide a transaction. */
         begin_reader(s, t, STR(""), 0);
     }
 }
@@ -423,7 +422,7 @@ static void next_without_group(struct unread_survey *s)
         begin_other_holder(s, t, has_reader);
     else if (!t || has_reader)
         return;
-    else if (waits_for_operator(t))
+    else if (topic_is_kept_for_operator(t))
         begin_reader(s, t, STR(""), 0);
     else if (!front_is_system_topic(s->f, str_of(t->name)))
         begin_reader(s, t, STR(""), cuts_find(s->query.cuts, uid) ? UNREAD_NOWHERE : s->query.expired);

@@ -34,7 +34,7 @@ START_TEST(the_effect_fits_the_name)
         PEEK_MESSAGE,        NOTIFICATION,          POLLING_INFO,       MIGRATION_STATUS, MIGRATION_PENDING,
         STATIC_BACKLOG,      STATIC_PASS_END,       RETIREMENT_STATUS,  PARKED_LIST,      PREVIEW_DELETION,
         CATALOGUE_STATUS,    CATALOGUE_DIFFERENCES, RETENTION_SETTINGS, ORDERED_BACKLOG,  STATIC_FIND_REPEAT,
-        PARKED_OF_TOPIC,     USER_CONNECTIONS};
+        PARKED_OF_TOPIC,     USER_CONNECTIONS,      REDELIVERY_CHECK,   LETTER_STATES};
     static const int32_t changes_anyway[] = {UPDATE_AND_GET_GROUP_FORBIDDEN, QUERY_DATA_VERSION,
                                              FORGET_BROKER};
     for (const struct dispatch_row *row = handler_rows; row < ROWS_END; row++) {
