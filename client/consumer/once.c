@@ -14,6 +14,7 @@
 #include "common/base/mem.h"
 #include "common/base/table.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/redelivery.h"
 
 #define GATHER_MS      10u    /* a finished key waits so long for others to share a write with ... */
 #define GATHER_ENOUGH  256u   /* ... unless there are so many */
@@ -43,6 +44,8 @@ struct claim {
 /* What is known here of one message. */
 struct ticket {
     struct item *item;
+    size_t
+        plain_len; /* An operator's delivery has the message's own key in so many bytes of its key; or 0. */
     struct claim *claim; /* NULL: it has no key that fits into the table, and is given as it comes */
     enum { TICKET_UNCHECKED, TICKET_GIVEN, TICKET_DONE } stage; /* DONE: it waits for its key to be on disk */
     TAILQ_ENTRY(ticket) link;
@@ -120,6 +123,17 @@ static size_t key_of(struct once *o, const lmq_message *m, char *key)
     size_t len = write_key(key, first_topic(m), name, by_id ? first_id(m) : message_property(m->props, name));
     o->counters.without_key += len == 0;
     return len > 0 ? len : write_key(key, first_topic(m), PROP_UNIQ_KEY, first_id(m));
+}
+
+/* An operator's delivery has a key of its own, so that it passes once although the message was finished before.
+ * Returns 0 if that key does not fit. */
+static size_t extend_key(char *key, size_t len, struct str mark)
+{
+    if (len == 0 || len + 1 + mark.len > ONCE_KEY_MAX_BYTES)
+        return 0;
+    key[len] = '\2';
+    memcpy(key + len + 1, mark.p, mark.len);
+    return len + 1 + mark.len;
 }
 
 /* ---- claims ---- */
@@ -378,6 +392,11 @@ void once_check(struct process_queue *pq, struct item_list *fresh)
         size_t len = key_of(o, i->message, key);
         struct ticket *t = i->ticket = mem_new(1, sizeof *t);
         t->item = i;
+        struct str mark = message_property(i->message->props, PROP_REDELIVERY);
+        if (mark.len > 0) {
+            t->plain_len = len;
+            len = extend_key(key, len, mark);
+        }
         t->claim = len > 0 ? claim_for(o, key, len) : NULL;
         if (t->claim)
             TAILQ_INSERT_TAIL(&t->claim->line, t, link);
@@ -387,17 +406,37 @@ void once_check(struct process_queue *pq, struct item_list *fresh)
     look_soon(o);
 }
 
+static void finish_claim(struct once *o, struct claim *k)
+{
+    k->state = CLAIM_FINISHED;
+    TAILQ_INSERT_TAIL(&o->write.claims, k, link);
+    uint64_t waiting = ++o->finished - o->counters.recorded;
+    if (!o->write.failing && (waiting == 1 || waiting == GATHER_ENOUGH))
+        timer_start(&o->write.timer, waiting == 1 ? GATHER_MS : 0);
+}
+
+/* After a resent dead letter is consumed, a sender's duplicate of it must not pass. If one is in memory already, that
+ * one records the key. */
+static void finish_plain_key(struct once *o, const char *key, size_t len)
+{
+    struct claim *k;
+    HASH_FIND(hh, o->claims, key, len, k);
+    if (k)
+        return;
+    k = claim_for(o, key, len);
+    TAILQ_REMOVE(&o->lookup.claims, k, link);
+    finish_claim(o, k);
+}
+
 void once_consumed(struct item *i)
 {
     struct once *o = once_of(i);
     struct claim *k = i->ticket->claim;
     if (k) {
         ENSURE(k->state == CLAIM_OPEN);
-        k->state = CLAIM_FINISHED;
-        TAILQ_INSERT_TAIL(&o->write.claims, k, link);
-        uint64_t waiting = ++o->finished - o->counters.recorded;
-        if (!o->write.failing && (waiting == 1 || waiting == GATHER_ENOUGH))
-            timer_start(&o->write.timer, waiting == 1 ? GATHER_MS : 0);
+        if (i->ticket->plain_len > 0)
+            finish_plain_key(o, k->key, i->ticket->plain_len);
+        finish_claim(o, k);
         if (TAILQ_NEXT(i->ticket, link))
             look_soon(o);
     }

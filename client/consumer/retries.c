@@ -22,6 +22,7 @@
 #include "client/state/soon.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
+#include "common/protocol/redelivery.h"
 #include "common/protocol/topic_config.h"
 
 #define BACK_TIMEOUT_MS  3000u
@@ -142,7 +143,7 @@ static int write_retry_properties(const struct item *i, struct wr *w)
                                     {PROP_DELAY, level}};
     int rc = 0;
     for (struct str left = m->props, name, value; rc == 0 && props_next(&left, &name, &value);)
-        if (value.len > 0 && !message_is_transport_property(name))
+        if (value.len > 0 && (!message_is_transport_property(name) || str_is(name, PROP_REDELIVERY)))
             rc = props_put(w, name, value);
     for (size_t at = 0; rc == 0 && at < sizeof added / sizeof added[0]; at++)
         rc = props_put(w, str_of(added[at][0]), str_of(added[at][1]));

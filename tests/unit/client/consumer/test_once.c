@@ -346,6 +346,39 @@ START_TEST(test_retries_and_dead_letters_have_the_first_key)
 }
 END_TEST
 
+static void put_redeliveries(struct bld *to, int64_t offset)
+{
+    static const char *const properties[] = {
+        "UNIQ_KEY\1a\2",
+        "UNIQ_KEY\1a\2LMQ_REDELIVERY\1first\2",
+        "UNIQ_KEY\1a\2LMQ_REDELIVERY\1first\2",
+        "UNIQ_KEY\1a\2LMQ_REDELIVERY\1second\2",
+        "UNIQ_KEY\1b\2LMQ_REDELIVERY\1second\2",
+        "UNIQ_KEY\1b\2", /* its sender's duplicate */
+        "UNIQ_KEY\1c\2",
+    };
+    uint8_t bytes[1000];
+    size_t size = make_stored(bytes, sizeof bytes, STR("T"), 0, "body", 4, str_of(properties[offset]));
+    put_be64(bytes + 20, (uint64_t)offset);
+    bld_bytes(to, bytes, size);
+}
+
+START_TEST(test_each_delivery_by_an_operator_passes_once)
+{
+    atomic_store(&put_message, put_redeliveries);
+    atomic_store(&stored, 5);
+    make(LMQ_CLUSTERING, "consumeOrder", "QUEUE");
+    ck_assert_int_eq(lmq_consumer_set_once(consumer, LMQ_ONCE_BY_ID, &error), LMQ_OK);
+    ck_assert_int_eq(lmq_consumer_start(consumer, on_message, NULL, &error), LMQ_OK);
+    WAIT_UNTIL(atomic_load(&committed) == 5);
+    ck_assert_int_eq(atomic_load(&seen_count), 4);
+    atomic_store(&stored, 7);
+    WAIT_UNTIL(atomic_load(&committed) == 7);
+    ck_assert_int_eq(atomic_load(&seen_count), 5);
+    ck_assert_uint_eq(counters().duplicates, 2);
+}
+END_TEST
+
 static lmq_consume on_batch(void *arg, const lmq_message *const *messages, size_t count)
 {
     for (size_t i = 0; i < count; i++)
@@ -396,6 +429,7 @@ int main(void)
     tcase_add_test(tc, test_messages_without_the_key_are_known_by_their_ids);
     tcase_add_test(tc, test_keys_that_differ_behind_a_nul_are_two);
     tcase_add_test(tc, test_retries_and_dead_letters_have_the_first_key);
+    tcase_add_test(tc, test_each_delivery_by_an_operator_passes_once);
     tcase_add_test(tc, test_each_broadcasting_instance_has_its_own_table);
     tcase_add_test(tc, test_a_table_that_cannot_be_opened_fails_the_start);
     return run_suite(s);
