@@ -29,12 +29,12 @@ def highest(c, metric):
     return max(c.metrics(n, 10)[metric] for n in range(NODES))
 
 
-def await_left(c, most):
+def await_left(c, most, pause_s=0.1):
     """Returns when the relay has at most so many messages still to copy."""
     give_up = time.monotonic() + RELAY_WITHIN_S
     while (status := admin(c, "relayStatus")["relays"][0])["left"] > most:
         assert time.monotonic() < give_up, status
-        time.sleep(0.1)
+        time.sleep(pause_s)
 
 
 def relay_beside_sends(c):

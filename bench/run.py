@@ -23,6 +23,7 @@ import owed
 import pops
 import prices
 import reading
+import redelivery
 import sdk_failover
 import secured
 import timeline
@@ -131,6 +132,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "instructions": instructions.section, "timeline": timeline.section,
             "consume": consume, "pop": pops.pop, "grpc": grpc_rates.grpc, "backlog": prices.backlog, "cold": reading.cold,
             "fanout": reading.fanout, "owed": owed.section, "relay": cures.relay, "find": finding.section,
+            "redelivery": redelivery.section,
             "failover": failover.failover, "restarts": failover.restarts, "sdk-failover": sdk_failover.section,
             "idle": idle, "dev": dev_start.section, "limited": limited.section,
             "archive": archiving.archive, "sites": distance.sites}
