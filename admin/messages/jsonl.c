@@ -152,11 +152,10 @@ void jsonl_put_properties(struct jw *w, const struct stored *m, struct charset *
     buf_unref(decoded);
 }
 
-void jsonl_write_logical(struct jw *w, const char *broker, const struct stored *m, struct charset *charset,
-                         int64_t logical_id)
+void jsonl_put_message(struct jw *w, const char *broker, const struct stored *m, struct charset *charset,
+                       int64_t logical_id)
 {
     struct plain_body body = stored_body(m);
-    jsonl_begin(w);
     jsonl_put_head(w, broker, m);
     if (logical_id >= 0)
         jw_put_i64(w, "logicalQueueId", logical_id);
@@ -164,8 +163,15 @@ void jsonl_write_logical(struct jw *w, const char *broker, const struct stored *
     if (body.flaw)
         jw_put_cstr(w, "flaw", body.flaw);
     jsonl_put_bytes(w, "body", body.bytes, body.flaw ? NULL : charset);
-    jw_end_object(w);
     buf_unref(body.owned);
+}
+
+void jsonl_write_logical(struct jw *w, const char *broker, const struct stored *m, struct charset *charset,
+                         int64_t logical_id)
+{
+    jsonl_begin(w);
+    jsonl_put_message(w, broker, m, charset, logical_id);
+    jw_end_object(w);
 }
 
 void jsonl_write(struct jw *w, const char *broker, const struct stored *m, struct charset *charset)

@@ -44,6 +44,9 @@ void jsonl_write(struct jw *w, const char *broker, const struct stored *m, struc
 /* The same with the logical queue of a static topic, unless that is -1. */
 void jsonl_write_logical(struct jw *w, const char *broker, const struct stored *m, struct charset *charset,
                          int64_t logical_id);
+/* Only the members, for a caller that adds its own. */
+void jsonl_put_message(struct jw *w, const char *broker, const struct stored *m, struct charset *charset,
+                       int64_t logical_id);
 /* Opens the object of a line whose members the caller writes, and puts the format version. */
 void jsonl_begin(struct jw *w);
 

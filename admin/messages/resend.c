@@ -1,12 +1,8 @@
 /* resend.c - see resend.h. */
 #include "admin/messages/resend.h"
 
-#include <stdio.h>
-
 #include "admin/messages/jsonl.h"
 #include "client/message/message.h"
-
-/* ---- one message ---- */
 
 /* Its consumers want to know where the message comes from, and whether they have seen it. A retry topic has one
  * queue. */
@@ -89,54 +85,4 @@ struct str resend_outcome(const struct json *answer)
     uint64_t number = (uint64_t)json_get_i64(answer, "consumeResult", -1); /* as Go's client says it */
     return number < sizeof outcomes / sizeof outcomes[0] ? str_of(outcomes[number])
                                                          : json_get_str(answer, "consumeResult");
-}
-
-/* ---- dead letters ---- */
-
-int letters_open(struct letters *l, struct site site, const char *group, struct scan_filter filter,
-                 struct err *err)
-{
-    *l = (struct letters){0};
-    if (strlen(RETRY_PREFIX) + strlen(group) >= SITE_TOPIC_MAX)
-        return err_set(err, ERR_INVALID, "no consumer group has a name of %zu bytes", strlen(group));
-    snprintf(l->topic, sizeof l->topic, "%s%s", DLQ_PREFIX, group);
-    snprintf(l->retries, sizeof l->retries, "%s%s", RETRY_PREFIX, group);
-    filter.topic = l->topic;
-    int rc = scan_open(&l->scan, site, &filter, err);
-    return rc == ERR_NO_ROUTE
-               ? err_set(err, ERR_NOT_FOUND, "group %s has no dead letters: %s", group, err->text)
-               : rc;
-}
-
-int letters_skip_resent(const struct letters *l, struct scan_queue *q, struct err *err)
-{
-    struct remoting_out request;
-    int64_t bookmark = 0;
-    wire_about_queue(&request, QUERY_CONSUMER_OFFSET, TOOLS_GROUP, l->topic, q->id);
-    int rc = site_ask_offset(l->scan.site, q->broker, &request, &bookmark, err);
-    if (bookmark > q->from)
-        q->from = bookmark < q->to ? bookmark : q->to;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
-}
-
-static int move_bookmark(const struct letters *l, const struct scan_queue *q, struct err *err)
-{
-    struct remoting_out request;
-    wire_about_queue(&request, UPDATE_CONSUMER_OFFSET, TOOLS_GROUP, l->topic, q->id);
-    remoting_put_i64(&request, "commitOffset", q->from);
-    return site_ask_group(l->scan.site, q->broker, &request, STR(""), NULL, err);
-}
-
-int letters_walk(struct letters *l, struct scan_queue *q, bool remembers, scan_visit *visit, void *arg,
-                 struct err *err)
-{
-    int rc = 0;
-    while (rc == 0 && q->from < q->to) {
-        int64_t before = q->from;
-        struct err why;
-        rc = scan_forward(&l->scan, q, LETTERS_STEP, visit, arg, err);
-        if (remembers && q->from > before && move_bookmark(l, q, &why) != 0 && rc == 0)
-            rc = err_set(err, why.code, "%s", why.text);
-    }
-    return rc;
 }

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "admin/consumers.h"
 #include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
 #include "admin/messages/resend.h"
@@ -17,7 +16,6 @@
 #include "common/text/spelling.h"
 
 #define PRODUCER_GROUP "mqconsole_producer"
-#define SEARCHED_MAX   100 /* A preview searches for earlier copies of so many dead letters. */
 
 /* An argument that may be absent, and is "" then. */
 static int read_text(const struct plan *p, const char *key, char text[PLAN_NAME_MAX + 1], struct err *err)
@@ -65,6 +63,20 @@ static int send_once(struct plan *p, const char *broker, int64_t queue_id, lmq_m
         value_set_text(offset_id, answer_str(&answer, "msgId"));
     answer_release(&answer);
     lmq_message_free(m);
+    return rc;
+}
+
+int plan_send_copy(struct plan *p, const char *broker, const char *topic, const struct stored *m,
+                   struct str body, char offset_id[OFFSET_ID_MAX + 1], struct err *err)
+{
+    lmq_message *copy;
+    char *id = NULL;
+    int rc = resend_copy(m, broker, topic, body, &copy, err) != 0 ? ERR_DAMAGED
+                                                                  : send_once(p, broker, 0, copy, &id, err);
+    struct json_doc *doc = value_parse(id);
+    (void)str_copy(id ? json_str(json_root(doc)) : STR(""), offset_id, OFFSET_ID_MAX + 1);
+    json_free(doc);
+    free(id);
     return rc;
 }
 
@@ -322,183 +334,4 @@ int preview_deliver_message(struct plan *p, struct err *err)
         return ERR_INVALID;
     plan_warn(p, "outOfTurn");
     return add_stored(p, &delivery, group, err);
-}
-
-/* ---- dead letters: a step sends those from the offset `before` up to `after` that pass the filter ---- */
-
-struct resending {
-    struct plan *plan;
-    char group[PLAN_NAME_MAX + 1], tags[PLAN_NAME_MAX + 1], key[PLAN_NAME_MAX + 1], broker[PLAN_NAME_MAX + 1];
-    struct letters letters;
-    bool all;
-    int64_t taken;
-};
-
-static int open_letters(struct resending *r, struct err *err)
-{
-    const struct plan *p = r->plan;
-    struct scan_filter f = scan_everything(NULL);
-    if (read_text(p, "group", r->group, err) || read_text(p, "tag", r->tags, err) ||
-        read_text(p, "key", r->key, err) || read_text(p, "broker", r->broker, err) ||
-        read_optional_number(p, "queueId", &f.queue_id, err) ||
-        read_optional_number(p, "from", &f.begin_ms, err) || read_optional_number(p, "to", &f.end_ms, err))
-        return ERR_INVALID;
-    f.tags = *r->tags ? r->tags : NULL;
-    f.key = *r->key ? r->key : NULL;
-    f.broker = *r->broker ? r->broker : NULL;
-    bool filters = f.tags || f.key || f.begin_ms > 0 || f.end_ms < INT64_MAX;
-    if (filters && json_get(p->args, "ids"))
-        return err_set(err, ERR_INVALID, "either ids or a filter, not both");
-    r->all = !filters && !json_get(p->args, "ids");
-    return letters_open(&r->letters, p->context.site, r->group, f, err);
-}
-
-/* NULL, with the reason in err: its broker group has not answered. */
-static struct scan_queue *queue_of(struct resending *r, const char *broker, int64_t id, struct err *err)
-{
-    struct scan_queue *q = scan_find(&r->letters.scan, broker, id);
-    if (!q)
-        err_set(err, ERR_IO, "the dead letters at %s cannot be read", broker);
-    return q;
-}
-
-/* NULL for one that can never be sent. It is passed over, or no "all" would ever come behind it. */
-static lmq_message *copy_letter(struct resending *r, const struct scan_queue *q, const struct stored *m)
-{
-    lmq_message *copy = NULL;
-    struct err why;
-    if (stored_first_topic(m).len == 0 ||
-        resend_copy(m, q->broker->name, r->letters.retries, STR(""), &copy, &why) != 0)
-        plan_warn(r->plan, "lettersPassedOver");
-    return copy;
-}
-
-static int count_letter(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
-{
-    struct resending *r = arg;
-    if (r->taken == RESEND_MAX)
-        return r->all
-                   ? SCAN_ENOUGH
-                   : err_set(err, ERR_TOO_LARGE,
-                             "more than %d dead letters: choose fewer, or use mqadmin dlqResend", RESEND_MAX);
-    lmq_message *copy = copy_letter(r, q, m);
-    struct found_copy earlier;
-    struct err ignored;
-    if (copy && r->taken < SEARCHED_MAX && !plan_warns(r->plan, "resentBefore") &&
-        find_resent_copy(r->letters.scan.site, q->broker, r->letters.retries, m, &earlier, &ignored) == 0)
-        plan_warn(r->plan, "resentBefore");
-    r->taken += copy ? 1 : 0;
-    lmq_message_free(copy);
-    return 0;
-}
-
-static int send_letter(void *arg, const struct scan_queue *q, const struct stored *m, struct err *err)
-{
-    struct resending *r = arg;
-    lmq_message *copy = copy_letter(r, q, m);
-    if (!copy)
-        return 0;
-    int rc = send_once(r->plan, q->broker->name, 0, copy, NULL, err);
-    r->taken += rc == 0;
-    return rc;
-}
-
-/* Once some are sent, "refused" would be a lie: the result is "unknown", and the error says how far it came. */
-static int write_letters(struct plan *p, struct step *s, uint32_t count, struct err *err)
-{
-    struct resending r = {.plan = p};
-    (void)count;
-    struct scan_queue *q = open_letters(&r, err) == 0 ? queue_of(&r, s->broker, s->queue_id, err) : NULL;
-    int rc = ERR_IO;
-    if (q) {
-        q->from = value_number(s->before);
-        q->to = value_number(s->after);
-        rc = letters_walk(&r.letters, q, r.all, send_letter, &r, err);
-        if (rc != 0 && r.taken > 0)
-            rc = err_set(err, ERR_CLOSED, "%" PRId64 " were sent, those before offset %" PRId64 ": %s",
-                         r.taken, q->from, err->text);
-        else if (rc == 0)
-            s->messages = r.taken;
-    }
-    scan_close(&r.letters.scan);
-    return rc;
-}
-
-/* Those that have died since the preview are not sent. If the bookmark has moved, somebody else was faster. */
-static bool letters_hold(const struct step *shown, struct step *fresh)
-{
-    value_set(&fresh->after, shown->after);
-    fresh->messages = shown->messages;
-    return value_equal(shown->before, fresh->before);
-}
-
-static const struct step_kind dead_letters = {
-    .name = "letters", .write = write_letters, .holds = letters_hold};
-
-/* A step for what is unread in `q`. */
-static int add_letters(struct resending *r, struct scan_queue *q, struct err *err)
-{
-    int64_t from = q->from, taken = r->taken;
-    int rc = letters_walk(&r->letters, q, false, count_letter, r, err);
-    if (rc == SCAN_ENOUGH)
-        plan_warn(r->plan, "moreLetters");
-    if (rc >= 0 && r->taken > taken) {
-        struct step *s =
-            plan_add(r->plan, &dead_letters, q->broker->name, str_of(r->letters.topic), str_of(r->group));
-        s->queue_id = q->id;
-        s->messages = r->taken - taken;
-        value_set_number(&s->before, from);
-        value_set_number(&s->after, q->from);
-    }
-    return rc < 0 ? rc : 0;
-}
-
-static bool has_step_for(const struct plan *p, const struct found *f)
-{
-    for (uint32_t i = 0; i < p->count; i++)
-        if (strcmp(p->steps[i].broker, f->broker->name) == 0 && p->steps[i].queue_id == f->m.queue_id &&
-            value_number(p->steps[i].before) == f->m.queue_offset)
-            return true;
-    return false;
-}
-
-static int add_named_letter(struct resending *r, const struct found *f, struct err *err)
-{
-    if (!str_is(f->m.topic, r->letters.topic))
-        return err_set(err, ERR_INVALID, "one of the ids is no dead letter of group %s", r->group);
-    struct scan_queue *q = queue_of(r, f->broker->name, f->m.queue_id, err);
-    if (!q)
-        return ERR_IO;
-    q->from = f->m.queue_offset;
-    q->to = q->from + 1;
-    struct scan_queue unsent = *q;
-    int rc = letters_skip_resent(&r->letters, &unsent, err);
-    if (unsent.from == unsent.to)
-        plan_warn(r->plan, "resentBefore");
-    return rc != 0 || has_step_for(r->plan, f) ? rc : add_letters(r, q, err);
-}
-
-int preview_resend_dead_letters(struct plan *p, struct err *err)
-{
-    struct resending r = {.plan = p};
-    struct scan *scan = &r.letters.scan;
-    const struct json *ids = json_get(p->args, "ids");
-    int rc = open_letters(&r, err);
-    rc = rc != 0 ? rc : consumers_check_retries(p->context.site, scan->route, r.group, err);
-    for (const struct json *id = ids ? ids->first : NULL; id && rc == 0; id = id->next) {
-        struct found found;
-        rc = find_message(p, id, &found, err);
-        rc = rc != 0 ? rc : add_named_letter(&r, &found, err);
-        answer_release(&found.answer);
-    }
-    for (uint32_t i = 0; !ids && i < scan->count && rc == 0; i++) {
-        rc = letters_skip_resent(&r.letters, &scan->queues[i], err);
-        rc = rc != 0 ? rc : add_letters(&r, &scan->queues[i], err);
-    }
-    if (scan->missing.count > 0)
-        plan_warn(p, "lettersMissing");
-    if (!r.all)
-        plan_warn(p, "notRemembered");
-    scan_close(scan);
-    return rc;
 }

@@ -5,10 +5,7 @@
 #ifndef CLIENT_ADMIN_PLANS_MESSAGES_H
 #define CLIENT_ADMIN_PLANS_MESSAGES_H
 
-#include "admin/plans/plan.h"
-
-#define RESEND_MAX \
-    10000 /* dead letters of one plan: each waits for the disks, and a request has one deadline */
+#include "admin/plans/redelivery.h"
 
 /* topic, body; optional: tag, keys, properties (an object), delay ("10m"), broker, queueId. */
 plan_preview preview_send_message;
@@ -16,8 +13,10 @@ plan_preview preview_send_message;
 plan_preview preview_send_again;
 /* id, group, client. */
 plan_preview preview_deliver_message;
-/* group; and either ids, a list of offset ids, or any of tag, key, from, to, broker, queueId. Without those it is "all"
- * (admin/messages/resend.h), of which it takes the oldest RESEND_MAX. */
-plan_preview preview_resend_dead_letters;
+
+/* For a `write`: sends a copy of `m` to the topic's first queue, with `body` in place of its own unless that is empty.
+ * ERR_DAMAGED: it can never be sent so. */
+int plan_send_copy(struct plan *p, const char *broker, const char *topic, const struct stored *m,
+                   struct str body, char offset_id[OFFSET_ID_MAX + 1], struct err *err) MUSTCHECK;
 
 #endif

@@ -7,6 +7,7 @@
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
+#include "common/protocol/redelivery.h"
 
 void outlook_begin(struct outlook *o, struct plan *p)
 {
@@ -139,7 +140,7 @@ int outlook_add_topic(struct outlook *o, const struct inventories *all, struct s
     return rc;
 }
 
-/* The tools' own offset says how far dead letters have been resent. */
+/* Dead letters that were resent or discarded do not count. */
 static int add_unread(struct outlook *o, const struct inventory *at, const struct json *topic, int64_t count,
                       bool discards, struct err *err)
 {
@@ -153,7 +154,8 @@ static int add_unread(struct outlook *o, const struct inventory *at, const struc
         return 0;
     }
     if (is_dead)
-        count = json_get_i64(json_get(topic, "backlogs"), TOOLS_GROUP, count);
+        count =
+            json_get_i64(topic, FIELD_WAITING, json_get_i64(json_get(topic, "backlogs"), TOOLS_GROUP, count));
     struct json_doc *doc;
     int rc = ask_readers(o, at, topic->key, false, &doc, err);
     if (!site_first(doc, "readers"))

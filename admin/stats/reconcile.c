@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "admin/messages/scan.h"
+#include "admin/messages/letters.h"
 #include "admin/operations.h"
 #include "admin/status.h"
 #include "common/base/mem.h"
@@ -25,8 +25,9 @@ struct audit {
     /* Of what is being read. */
     struct books_topic *topic;
     const char *group;
-    int64_t offset;     /* of `group` in the queue; -1: it has none */
-    int64_t *undecided; /* positions of half messages at the queue's broker group, ascending */
+    struct letters *letters; /* of `group`; it only tells their states */
+    int64_t offset;          /* of `group` in the queue; -1: it has none */
+    int64_t *undecided;      /* positions of half messages at the queue's broker group, ascending */
     uint32_t undecided_count, undecided_cap;
 };
 
@@ -248,28 +249,26 @@ static int on_retry(void *audit, const struct scan_queue *q, const struct stored
     return 0;
 }
 
-/* How far dead letters have been resent: resend.h. */
-static int ask_bookmark(struct audit *a, const struct scan *s, const struct scan_queue *q, struct err *err)
-{
-    return ask_offset(s, q, TOOLS_GROUP, &a->offset, err);
-}
-
 static int on_dead(void *audit, const struct scan_queue *q, const struct stored *m, struct err *err)
 {
-    (void)q, (void)err;
     struct audit *a = audit;
-    books_add_dead(a->books, str_of(a->group), m, m->queue_offset < a->offset);
-    return 0;
+    struct letter_range range;
+    int rc = letters_state_at(a->letters, q, m->queue_offset, &range, err);
+    if (rc == 0)
+        books_add_dead(a->books, str_of(a->group), m, range.state == LETTER_RESENT);
+    return rc;
 }
 
 static int read_given_back(struct audit *a, const char *group, struct err *err)
 {
-    char retries[SITE_TOPIC_MAX], dead[SITE_TOPIC_MAX];
-    snprintf(retries, sizeof retries, "%s%s", RETRY_PREFIX, group);
-    snprintf(dead, sizeof dead, "%s%s", DLQ_PREFIX, group);
+    struct letters letters;
     a->group = group;
-    int rc = read_if_there(a, retries, ask_retry_offset, on_retry, err);
-    return rc != 0 ? rc : read_if_there(a, dead, ask_bookmark, on_dead, err);
+    a->letters = &letters;
+    int rc = letters_name(&letters, a->site, group, err);
+    rc = rc != 0 ? rc : read_if_there(a, letters.retries, ask_retry_offset, on_retry, err);
+    rc = rc != 0 ? rc : read_if_there(a, letters.topic, NULL, on_dead, err);
+    a->letters = NULL;
+    return rc;
 }
 
 struct group_name {

@@ -50,10 +50,11 @@ static void add_up(struct letters *l, struct tally *t)
         struct err why;
         if (q->min == q->max)
             continue;
-        if (letters_skip_resent(l, q, &why) != 0 || ask_first_time(l, q, t, &why) != 0)
+        int64_t waiting;
+        if (letters_count_waiting(l, q, &waiting, &why) != 0 || ask_first_time(l, q, t, &why) != 0)
             missing_add(&l->scan.missing, q->broker->name, &why);
         t->count += (double)(q->max - q->min);
-        t->unsent += (double)(q->to - q->from);
+        t->unsent += (double)waiting;
         if (q->newest_ms <= TRACE_NUMBER_MAX)
             t->last_ms = figure_max(t->last_ms, (double)q->newest_ms);
     }
@@ -208,7 +209,7 @@ void dead_letters_of_group(struct api_request *rq)
 /* ---- its messages ---- */
 
 struct listing {
-    struct letters letters; /* the queues begin at the bookmark */
+    struct letters letters;
     struct tally tally;
     const char *trace_topic;           /* NULL once a search there has failed */
     const struct route_broker *failed; /* Its search for a copy has failed, so it is not asked again. */
@@ -257,7 +258,11 @@ static void put_fate(void *arg, struct jw *w, const char *broker, const struct s
     int rc = q && q->broker != l->failed
                  ? find_resent_copy(l->letters.scan.site, q->broker, l->letters.retries, m, &copy, &err)
                  : ERR_IO;
-    bool has_failed = rc != 0 && rc != ERR_NOT_FOUND, is_resent = rc == 0 || (q && m->queue_offset < q->from);
+    struct letter_range range;
+    bool has_failed = rc != 0 && rc != ERR_NOT_FOUND;
+    bool is_resent =
+        rc == 0 || (!has_failed && letters_state_at(&l->letters, q, m->queue_offset, &range, &err) == 0 &&
+                    range.state == LETTER_RESENT);
     if (q && has_failed)
         l->failed = q->broker;
     jw_put_bool(w, "resent", is_resent);

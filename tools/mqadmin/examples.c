@@ -133,6 +133,8 @@ static const char *const examples[] = {
     "importMessages -t Orders -f orders.jsonl",
     "dlq list billing --since -1d",
     "dlq resend billing --all --dry-run",
+    "dlq discard billing --all --until 30d",
+    "group replay billing --topic Orders --key customer-7 --dry-run",
     "dlq export billing -o dead.jsonl",
     "spoolList -d /var/spool/shop",
     "spoolReplay -d /var/spool/shop --rate 1000",

@@ -59,6 +59,7 @@
     X(transactions_verbs) \
     X(transfer_verbs) \
     X(dlq_verbs) \
+    X(replay_verbs) \
     X(spool_verbs) \
     X(probe_verbs) \
     X(export_verbs) \

@@ -138,15 +138,15 @@ def test_dead_letters_of_a_kind(root):
     def resent(*wanted):
         return [r["deadOffsetMsgId"] for r in value("dlqResend", "-g", "readers", "-i", "all", *wanted)]
 
-    assert resent("-s", "paid") == [ids[0], ids[2]]
-    assert resent("--subExpression", "sent || lost") == [ids[1], ids[3]]
     assert resent("-s", "other") == []
-    assert resent("-b", str(times[2])) == [i for i, t in zip(ids, times) if t >= times[2]]
-    assert resent("-e", str(times[2]), "-s", "paid") == [i for i, t in zip(ids, times) if t < times[2] and i in (ids[0], ids[2])]
+    early = [i for i, t in zip(ids, times) if t < times[2] and i in (ids[0], ids[2])]
+    assert resent("-e", str(times[2]), "-s", "paid") == early
+    assert resent("-b", str(times[2]), "-s", "paid") == [i for i in (ids[0], ids[2]) if i not in early]
+    assert resent("--subExpression", "sent || paid") == [ids[1]]
     assert [m["offsetMsgId"] for m in value("dlqList", "-g", "readers", "-s", "sent")] == [ids[1]]
     path = os.path.join(root, "letters")
     assert "2 dead letters" in admin("dlqExport", "-g", "readers", "-o", path, "-s", "paid")
-    assert resent() == ids
+    assert resent() == [ids[3]]
     assert resent("-s", "paid") == []  # `all` has sent them
     assert "-i all" in admin("dlqResend", "-g", "readers", "-i", ids[0], "-s", "paid", want=1)
     assert "no time" in admin("dlqList", "-g", "readers", "-b", "yesterday", want=1)
@@ -157,8 +157,8 @@ def test_dead_letters(root):
     bodies = (b"one", b"\xff\x00two", b"three")
     make_dead_letters(client, [(body, "KEYS\x01k%d\x02TAGS\x01t\x02" % i) for i, body in enumerate(bodies)])
     listed = value("dlqList", "-g", "readers")
-    assert [m["topic"] for m in listed] == ["T"] * 3 and listed[0]["body"] == "one" and listed[1]["bodyBase64"] == "_wB0d28", listed
-    table = rows(admin("dlqList", "-g", "readers", "-c", "2"), "#OffsetMsgId #Topic #Tries #Stored #Bytes #Keys")
+    assert [m["topic"] for m in listed] == ["T"] * 3 and listed[0]["body"] == "one" and listed[1]["bodyBase64"] == "/wB0d28=", listed
+    table = rows(admin("dlqList", "-g", "readers", "-c", "2"), "#OffsetMsgId #Topic #Tries #Stored #Bytes #State #Keys")
     assert [(r[1], r[2], r[-1]) for r in table] == [("T", "1", "k0"), ("T", "1", "k1")], table
     path = os.path.join(root, "letters")
     assert "3 dead letters" in admin("dlqExport", "-g", "readers", "-o", path)
@@ -174,7 +174,7 @@ def test_dead_letters(root):
     kept = ("RETRY_TOPIC", "UNIQ_KEY", "ORIGIN_MESSAGE_ID")  # by these its consumer knows it
     assert [again["properties"][name] for name in kept] == [listed[0]["properties"][name] for name in kept], again
     assert len(value("dlqResend", "-g", "readers", "-i", f"{ids[2]},{ids[1]}", "-t", "Elsewhere")) == 2
-    assert [r["topic"] for r in value("dlqResend", "-g", "readers", "-i", "all")] == ["%RETRY%readers"] * 3
+    assert [r["topic"] for r in value("dlqResend", "-g", "readers", "-i", ",".join(ids), "--again")] == ["%RETRY%readers"] * 3
     assert client.read_all("T") == [b"one", b"\xff\x00two", b"three"]  # other groups hear nothing of it
     assert value("dlqResend", "-g", "readers", "-i", "all") == []  # they were sent already
     give_back(client, "T", 0, 0, "readers", -1)
@@ -185,11 +185,12 @@ def test_dead_letters(root):
 
     client.put("%DLQ%readers", b"from nowhere")
     assert "passed over" in admin("dlqResend", "-g", "readers", "-i", "all", want=1)
+    assert value("dlqDiscard", "-g", "readers", "-i", "all") == {"discarded": 1}
     assert value("dlqResend", "-g", "readers", "-i", "all") == []
 
-    assert "%RETRY%nobody" in admin("dlqResend", "-g", "readers", "-i", ids[0], "-t", "%RETRY%nobody", want=1)
+    assert "%RETRY%nobody" in admin("dlqResend", "-g", "readers", "-i", ids[0], "--again", "-t", "%RETRY%nobody", want=1)
     assert "nobody" in admin("dlqList", "-g", "nobody", want=1)
-    assert "1 of these ids" in admin("dlqResend", "-g", "readers", "-i", NO_ID, want=1)
+    assert f"{NO_ID} is not" in admin("dlqResend", "-g", "readers", "-i", NO_ID, want=1)
     assert "-i (msgId)" in admin("dlqResend", "-g", "readers", "-i", ",", want=1)
     assert "for one message" in admin("dlqResend", "-g", "readers", "-i", "all", "-f", path, want=1)
     assert "/none" in admin("dlqResend", "-g", "readers", "-i", ids[0], "-f", "/none", want=1)

@@ -198,7 +198,6 @@ def test_dry_run_changes_nothing(root):
         sendMessage -t T -p x
         checkMsgSendRT -t T
         clusterRT -i 1
-        dlqResend -g G -i all -t T
         transferLeader -g broker-s -t n{other}
         removeReplica -g broker-s -r n{other}
         backup -b 127.0.0.1:{leader.port} -d copy
@@ -215,6 +214,7 @@ def test_dry_run_changes_nothing(root):
     text = admin("deleteTopic", *CLUSTER, "-t", "T", "--dry-run")
     assert "DELETE_TOPIC_IN_BROKER" in text and "DELETE_TOPIC_IN_NAMESRV" in text and "success" not in text, text
     assert "-p wants a value" in admin("sendMessage", "-t", "T", "-p", "--dry-run", want=2)
+    assert value("dlqResend", "-g", "G", "-i", "all", "-t", "T", "--dry-run") == {"resendable": 1}
     assert everything() == before
     assert len(value("dlqResend", "-g", "G", "-i", "all", "-t", "T")) == 1
 

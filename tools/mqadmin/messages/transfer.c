@@ -6,6 +6,7 @@
 
 #include "admin/messages/jsonl.h"
 #include "admin/messages/overwrite_guard.h"
+#include "admin/messages/redeliver.h"
 #include "admin/messages/resend.h"
 #include "admin/messages/waiting.h"
 #include "admin/scaling/inventory.h"
@@ -15,7 +16,7 @@
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
 
-static void report_count(struct admin *a, int64_t messages, const char *things, const char *done)
+void transfer_report_count(struct admin *a, int64_t messages, const char *things, const char *done)
 {
     report_note(a, "%" PRId64 " %s %s\n", messages, things, done);
     report_counted(a, NULL, done, messages);
@@ -102,7 +103,7 @@ static void sort_pieces(struct scan *scan, const struct static_mapping *m)
         }
 }
 
-int transfer_export(struct admin *a, struct scan *scan, const char *things, struct err *err)
+static int export_scan(struct admin *a, struct scan *scan, struct err *err)
 {
     struct export f = {.charset = scan->filter.charset};
     if (output_open(a, &f.output, err) != 0)
@@ -117,7 +118,7 @@ int transfer_export(struct admin *a, struct scan *scan, const char *things, stru
     bool is_whole;
     rc = output_close(a, &f.output, rc, &is_whole, err);
     if (is_whole)
-        report_count(a, f.messages, things, "exported");
+        transfer_report_count(a, f.messages, "messages", "exported");
     return rc;
 }
 
@@ -189,7 +190,7 @@ static int write_complete(struct admin *a, struct complete_export *e, struct err
     bool is_whole;
     rc = output_close(a, &e->file.output, rc, &is_whole, err);
     if (is_whole)
-        report_count(a, e->file.messages, "messages", "exported");
+        transfer_report_count(a, e->file.messages, "messages", "exported");
     return rc;
 }
 
@@ -225,7 +226,7 @@ static int export_messages(struct admin *a, struct err *err)
     int rc = transfer_filter(a, admin_value(a, 't'), &filter, err);
     filter.key = admin_value(a, 'k');
     rc = rc != 0 ? rc : scan_open(&scan, a->site, &filter, err);
-    rc = rc != 0 ? rc : transfer_export(a, &scan, "messages", err);
+    rc = rc != 0 ? rc : export_scan(a, &scan, err);
     scan_close(&scan);
     return rc;
 }
@@ -261,6 +262,31 @@ lmq_queue transfer_queue_of(const struct jsonl *l, const struct route *route,
                                (uint32_t)(l->logical_id >= 0 ? l->logical_id : l->m.queue_id));
 }
 
+static bool is_for_retries(const struct import *im)
+{
+    return str_starts(str_of(admin_value(im->a, 't')), RETRY_PREFIX);
+}
+
+/* A consumer gets a retry as a message of the topic that it names. */
+static void name_first_topic(const struct import *im, const struct jsonl *l, lmq_message *m)
+{
+    char topic[SITE_TOPIC_MAX];
+    struct str named = json_get_str(json_root(l->doc), "topic");
+    if (is_for_retries(im) && named.len > 0 && str_copy(named, topic, sizeof topic))
+        (void)lmq_message_set_property(m, PROP_RETRY_TOPIC, topic);
+}
+
+/* Messages in a retry topic that no consumer reads would be lost in silence. RocketMQ cannot be asked. */
+static int check_retries_are_read(const struct import *im, struct err *err)
+{
+    const char *group = admin_value(im->a, 't') + strlen(RETRY_PREFIX);
+    int rc = 0;
+    for (uint32_t i = 0; i < im->route->broker_count && (rc == 0 || rc == ERR_UNSUPPORTED); i++)
+        rc = redeliver_check(im->a->site, &im->route->brokers[i], group, NULL, 0, &(struct json_doc *){NULL},
+                             err);
+    return rc == ERR_UNSUPPORTED ? 0 : rc;
+}
+
 static int send_line(struct import *im, const struct jsonl *l, struct err *err)
 {
     lmq_queue q = transfer_queue_of(l, im->route, &im->layout.mapping);
@@ -269,6 +295,7 @@ static int send_line(struct import *im, const struct jsonl *l, struct err *err)
     if (rc != 0)
         return rc;
     (void)lmq_message_set_queue(m, q.broker, q.id);
+    name_first_topic(im, l, m);
     lmq_send_result sent;
     lmq_error e;
     if (admin_send(im->a, im->producer, m, &sent, &e) != LMQ_OK)
@@ -342,6 +369,8 @@ static int import_messages(struct admin *a, struct err *err)
     int rc = site_route(a->site, admin_value(a, 't'), &im.route, err);
     if (rc == 0 && route_write_queues(im.route) == 0)
         rc = err_set(err, ERR_NO_PERMISSION, "topic %s has no queue to write to", admin_value(a, 't'));
+    if (rc == 0 && is_for_retries(&im))
+        rc = check_retries_are_read(&im, err);
     struct err ignored; /* Sends to a group that does not answer fail by themselves. */
     if (rc == 0)
         (void)!static_layout_load(a->site, im.route, admin_value(a, 't'), &im.layout, &ignored);
@@ -351,7 +380,7 @@ static int import_messages(struct admin *a, struct err *err)
     if (rc == 0 && !a->dry_run)
         rc = send_file(&im, err);
     if (rc == 0)
-        report_count(a, im.file.messages, "messages", a->dry_run ? "importable" : "imported");
+        transfer_report_count(a, im.file.messages, "messages", a->dry_run ? "importable" : "imported");
     fclose(im.file.stream);
     static_layout_release(&im.layout);
     overwrite_guard_close(&im.guard);

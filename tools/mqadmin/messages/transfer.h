@@ -21,8 +21,8 @@
 int transfer_charset(const struct admin *a, char letter, struct charset **out, struct err *err) MUSTCHECK;
 int transfer_filter(const struct admin *a, const char *topic, struct scan_filter *out,
                     struct err *err) MUSTCHECK;
-/* Write all that the scan finds to the file -o, and print how many `things` that were. */
-int transfer_export(struct admin *a, struct scan *scan, const char *things, struct err *err) MUSTCHECK;
+/* Prints how many `things` were `done`, which is also the key in JSON. */
+void transfer_report_count(struct admin *a, int64_t messages, const char *things, const char *done);
 /* Writes a message as a JSON line. logical_id is -1 unless its topic is static. */
 void transfer_write(const struct output *to, const char *broker, const struct stored *m,
                     struct charset *charset, int64_t logical_id);

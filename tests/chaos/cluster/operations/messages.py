@@ -8,7 +8,7 @@ from wire import FAILURES, place_of
 from .consumer_groups import is_all_readable
 from .table import Operation, Procedure
 
-SEND_BACK = 36
+OFFSET_PUT, SEND_BACK = 15, 36
 BULK_BODY, BULK_COUNT = b"x" * 250000, 10  # Together they fill more than two segments.
 
 
@@ -107,6 +107,7 @@ class SendAgain(SendMessage):
 
 class ResendDeadLetters(SendAgain):
     command = "mqadmin dlqResend -g spare -i all"
+    copies = 1
 
     def prepare(self, run):
         super().prepare(run)
@@ -118,7 +119,31 @@ class ResendDeadLetters(SendAgain):
 
     def read_back(self, run):
         if is_all_readable(run.state):
-            yield from check_read_back("it is to be retried", self.body in run.observer.bodies("%RETRY%spare"), True)
+            yield from check_read_back("it is to be retried once", run.observer.bodies("%RETRY%spare").count(self.body), self.copies)
+
+
+class DiscardDeadLetters(ResendDeadLetters):
+    command = "mqadmin dlqDiscard -g spare -i all"
+    copies, weight = 0, 0.3
+
+    def read_back(self, run):
+        if is_all_readable(run.state):
+            run.tool("mqadmin dlqResend -g spare -i all")
+        yield from super().read_back(run)
+
+
+class ReplayMessage(ResendDeadLetters):
+    command = "mqadmin groupReplay -g spare -t {topic} --id {id}"
+    weight = 0.3
+
+    def prepare(self, run):
+        """With offsets on both topics, the group is one of push consumers that are stopped."""
+        SendAgain.prepare(self, run)
+        port, _ = place_of(self.id)
+        run.observer.put(port, "%RETRY%spare", b"a real consumer's heartbeat would have created this topic")
+        for topic in self.topic, "%RETRY%spare":
+            run.observer.call(port, OFFSET_PUT, {"consumerGroup": "spare", "topic": topic, "queueId": 0, "commitOffset": 0})
+        run.wait(lambda: port in run.observer.route("%RETRY%spare").ports.values(), "the retries have a route")
 
 
 class TimeSends(Operation):
