@@ -39,7 +39,8 @@ int place_batch_explain(const struct place_batch *b, int rc, struct err *err) MU
 
 /* Returns ERR_INVALID, with the cause, if the group's consumers would not get what is put into its retry topic.
  * Unless `topic` is NULL, it asks whether its messages can be delivered again, and *out tells how far this replay has
- * come and which filters the group has: {"round","next":[offset],"filters":[{"type","expression"}]}. json_free(*out). */
+ * come and which filters the group has: {"round","next":[offset],"filters":[{"type","expression"}]}.
+ * json_free(*out). */
 int redeliver_check(struct site site, const struct route_broker *b, const char *group, const char *topic,
                     int64_t replay_id, struct json_doc **out, struct err *err) MUSTCHECK;
 

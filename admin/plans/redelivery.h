@@ -3,7 +3,7 @@
  *
  * The messages keep their ids, and no other group gets them: those have handled them, and a payment must not be made
  * twice by an operator who wants it to be made at last. None of these plans can be undone. One that was interrupted
- * goes on without repeats when it is made again. letters.c and replay.c have them.
+ * goes on without repeats when it is made again. The folder redelivery/ has them.
  */
 #ifndef ADMIN_PLANS_REDELIVERY_H
 #define ADMIN_PLANS_REDELIVERY_H

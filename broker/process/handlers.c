@@ -8,6 +8,7 @@
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/lite/lite.h"
 #include "broker/messaging/migration/handlers.h"
+#include "broker/messaging/redelivery/redelivery.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/storage/snapshot/backup_requests.h"
 #include "common/protocol/codes.h"

@@ -44,8 +44,8 @@ struct claim {
 /* What is known here of one message. */
 struct ticket {
     struct item *item;
-    size_t
-        plain_len; /* An operator's delivery has the message's own key in so many bytes of its key; or 0. */
+    /* An operator's delivery has the message's own key in so many bytes of its key. It is 0 for any other. */
+    size_t plain_len;
     struct claim *claim; /* NULL: it has no key that fits into the table, and is given as it comes */
     enum { TICKET_UNCHECKED, TICKET_GIVEN, TICKET_DONE } stage; /* DONE: it waits for its key to be on disk */
     TAILQ_ENTRY(ticket) link;

@@ -10,8 +10,8 @@
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "broker/messaging/consume/redelivery.h"
 #include "broker/messaging/produce/entry.h"
+#include "broker/messaging/redelivery/redelivery.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/message/fetch.h"

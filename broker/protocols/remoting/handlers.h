@@ -244,11 +244,6 @@ void handle_drain_list(struct request *req);
 void handle_resize_plan(struct request *req);
 /* handle_ordered_backlog.c */
 void handle_ordered_backlog(struct request *req);
-/* admin/handle_redelivery.c */
-void handle_redeliver(struct request *req);
-void handle_redelivery_check(struct request *req);
-void handle_letter_states(struct request *req);
-void handle_letters_settle(struct request *req);
 /* handle_quota.c */
 void handle_quota_update(struct request *req);
 void handle_quota_list(struct request *req);

@@ -1,4 +1,4 @@
-/* redelivery.c - reads the arguments that the plans of letters.c and replay.c share; see redelivery.h. */
+/* arguments.c - reads the arguments that the plans of letters.c and replay.c share; see redelivery.h. */
 #include "admin/plans/redelivery.h"
 
 #include "admin/messages/scan.h"

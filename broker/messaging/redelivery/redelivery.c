@@ -4,7 +4,7 @@
  * The places of several queues may alternate. So a read takes all that follow each other in one queue, and each is
  * copied when its turn comes.
  */
-#include "broker/messaging/consume/redelivery.h"
+#include "broker/messaging/redelivery/redelivery.h"
 
 #include <inttypes.h>
 #include <stdio.h>

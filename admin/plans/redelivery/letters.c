@@ -174,8 +174,8 @@ static int write_range(struct choice *c, struct scan_queue *q, struct err *err)
 static int begin_batch(struct choice *c, const struct scan_queue *q, struct err *err)
 {
     int64_t waiting;
-    int rc =
-        letters_count_waiting(&c->letters, q, &waiting, err); /* It also finds out what the broker can do. */
+    /* The answer also tells what the broker can do. */
+    int rc = letters_count_waiting(&c->letters, q, &waiting, err);
     c->take = sends_copies(c) ? send_copy : add_place;
     c->batch = (struct place_batch){.site = c->plan->context.site,
                                     .broker = *q->broker,

@@ -1,16 +1,15 @@
 /*
- * handle_redelivery.c - an operator delivers messages to one group again, settles dead letters, or asks about either.
+ * requests.c - an operator delivers messages to one group again, settles dead letters, or asks about either.
  * common/protocol/redelivery.h describes the requests.
  */
 #include <stdio.h>
 #include <sys/param.h>
 
-#include "broker/messaging/consume/redelivery.h"
+#include "broker/messaging/redelivery/redelivery.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/responses/queue_ref.h"
-#include "broker/protocols/remoting/handlers.h"
 #include "broker/state/base/names.h"
 #include "broker/storage/retention/disk_space.h"
 #include "broker/storage/retention/retention.h"

@@ -2,8 +2,8 @@
  * redelivery.h - delivers stored messages to one group again: it reads them, wherever they are kept, and proposes their
  * copies for the group's retry topic (broker/state/tables/redeliveries.h). Leader; loop thread.
  */
-#ifndef BROKER_CONSUME_REDELIVERY_H
-#define BROKER_CONSUME_REDELIVERY_H
+#ifndef BROKER_REDELIVERY_REDELIVERY_H
+#define BROKER_REDELIVERY_REDELIVERY_H
 
 #include "broker/messaging/consume/group_progress.h"
 #include "broker/state/tables/redeliveries.h"
@@ -11,6 +11,7 @@
 #define REDELIVERIES_MAX 4u /* Limits the requests under way, each of which holds some megabytes. */
 
 struct pending;
+struct request;
 
 /* The module. */
 struct redeliveries {
@@ -33,5 +34,12 @@ void redelivery_start_lag(const struct front *f, struct gather *gather, struct s
  * topic does. `new_body` replaces the body of the only message unless it is empty. The arguments are copied. */
 void redelivery_start(struct redeliveries *all, struct pending *request, const struct redelivery_run *run,
                       struct str places, struct str new_body);
+
+/* ---- requests.c: the handlers of requests.def ---- */
+
+void handle_redeliver(struct request *req);
+void handle_redelivery_check(struct request *req);
+void handle_letter_states(struct request *req);
+void handle_letters_settle(struct request *req);
 
 #endif
