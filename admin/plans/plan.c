@@ -517,8 +517,11 @@ int plan_tell(struct plan *p, const char *broker, struct remoting_out *q, struct
 
 int plan_tell_repeatable(struct plan *p, const char *broker, struct remoting_out *q, struct err *err)
 {
-    int rc = plan_ask(p, broker, q, STR(""), NULL, err);
-    return is_unanswered(rc) ? plan_ask(p, broker, q, STR(""), NULL, err) : rc;
+    int rc = send_once(p, broker, q, STR(""), NULL, err);
+    if (!is_unanswered(rc))
+        return rc;
+    rc = plan_ask(p, broker, q, STR(""), NULL, err);
+    return rc == 0 ? 0 : err_set(err, rc, "a first attempt got no answer, and then: %s", err->text);
 }
 
 int plan_ask_json(struct plan *p, const char *broker, struct remoting_out *q, struct str body,

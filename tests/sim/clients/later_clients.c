@@ -93,7 +93,8 @@ static void on_decide(void *arg, uint64_t tag, uint64_t was_asked)
     bool half = later_message(w->later, number)->half;
     struct remoting_out out;
     later_decides(w->later, number, outcome);
-    request_begin(&out, half ? END_TRANSACTION : RECALL_MESSAGE);
+    int32_t recall = number % 2 == 0 ? RECALL_MESSAGE : TIMER_CANCEL; /* The second is an operator's. */
+    request_begin(&out, half ? END_TRANSACTION : recall);
     remoting_put_str(&out, "producerGroup", STR(SIM_PRODUCER_GROUP));
     remoting_put_str(&out, "topic", STR(SIM_LATER_TOPIC));
     if (half) {

@@ -3,21 +3,31 @@
 
 import json
 import os
+import random
+import re
+import socketserver
 import subprocess
 import sys
+import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
 from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import brokers
 import grpc_cluster
+import owing
+from archives import Unarchived, bounds
 from brokers import until
 from certificates import EXPIRED
 from closed import Closed
 from grpc_consumer import PUSH_CONSUMER, Consumer
-from mqadmin import MQADMIN, NAMESRV, WAIT_S, admin, await_registered, start, start_nameserver, value
+from mqadmin import MQADMIN, NAMESRV, NAMESRV_PORT, WAIT_S, admin, await_registered, start, start_nameserver, value
 
-END = 37
+END, TIMER_CANCEL, DECIDE = 37, 30166, 30167
+OF_NAMESERVERS = (105, 106)
+GIVEN_UP = "TRANS_CHECK_MAX_TIME_TOPIC"
 COMMIT, ROLLBACK = 8, 12
 GIVE_UP_SOON = {"transactionTimeOut": 100, "transactionCheckInterval": 100, "transactionCheckMax": 1}
 
@@ -164,8 +174,107 @@ def test_given_up_transactions_wait_for_an_operator(root):
     assert states("--givenUp") == {"release": "GIVEN_UP"} and is_reported()
     for name in ("resume", "old-way"):
         admin("tx", "rollback", name)
-    admin("releaseReader", "-t", "TRANS_CHECK_MAX_TIME_TOPIC")
+    admin("releaseReader", "-t", GIVEN_UP)
     assert states() == {} and not is_reported()
+
+
+def test_a_given_up_message_outlives_the_log_until_it_is_decided(root):
+    start_nameserver(root)
+    group = Unarchived(root, namesrvAddr=NAMESRV, **GIVE_UP_SOON)
+    group.start()
+    await_registered(1, leaders=1)
+    with closing(group.leader().client()) as producer:
+        join_as_producer(producer)
+        half(producer, "order")
+        until(lambda: states() == {"order": "GIVEN_UP"}, "it is given up")
+    owing.commit(group.client, "auditors", GIVEN_UP, 1)  # To read the copy is not to decide the transaction.
+    for _ in range(2):
+        group.push_out()
+    assert states() == {"order": "GIVEN_UP"}
+    admin("tx", "commit", "order")
+    assert owing.bodies(group.client, "T") == [b"order"]
+    for _ in range(2):
+        group.push_out()
+    assert bounds(group.client, GIVEN_UP) == (1, 1)
+
+
+def test_racing_deciders_agree_across_a_failover(root):
+    """Two operators and the producer decide each transaction at random, while the leader is killed."""
+    group = start(root, **GIVE_UP_SOON)
+    leader = group.leader()
+    with closing(leader.client()) as producer:
+        join_as_producer(producer)
+        places = {f"given-up-{i}": half(producer, f"given-up-{i}")[0] for i in range(30)}
+        until(lambda: states() == dict.fromkeys(places, "GIVEN_UP"), "all are given up")
+    with closing(leader.client()) as client:
+        for name in (f"undecided-{i}" for i in range(30)):
+            places[name] = half(client, name)[0]
+    followers = [r for r in group.replicas if r is not leader]
+
+    def decide(name, seed):
+        """Returns whether the answer says that the transaction is committed, or None if it says nothing."""
+        chance = random.Random(seed)
+        commits, is_producer = chance.random() < 0.5, seed % 3 == 0
+        words = {"topic": "T", "decision": "commit" if commits else "rollback", "commitOrRollback": COMMIT if commits else ROLLBACK}
+        with closing(chance.choice(followers).client()) as client:
+            answer = brokers.refusal(client.call, END if is_producer else DECIDE, places[name] | words)
+        if answer.code == 0:
+            return commits
+        return "committed before" in answer.remark if " before" in answer.remark else None
+
+    names = list(places)
+    random.Random(1).shuffle(names)
+    with ThreadPoolExecutor(6) as pool:
+        answers = [(name, pool.submit(decide, name, 3 * i + k)) for i, name in enumerate(names) for k in range(3)]
+        answers[len(answers) // 3][1].result()
+        leader.kill()
+    leader = group.wait()
+    await_registered(2, leaders=1)
+    for name in states():
+        admin("tx", "rollback", name)
+    delivered = [body.decode() for body in leader.client().read_all("T")]
+    assert len(set(delivered)) == len(delivered) and 0 < len(delivered) < len(names), delivered
+    told = [(name, answer.result()) for name, answer in answers if answer.result() is not None]
+    assert len(told) > len(names) and all(is_committed == (name in delivered) for name, is_committed in told), told
+    assert states() == {} and not is_reported()
+
+
+class LossyRelay(socketserver.ThreadingTCPServer):
+    """Stands before the nameserver and one replica, and hangs up instead of giving the first answer to each change."""
+
+    daemon_threads = True
+
+    def __init__(self, replica):
+        super().__init__(("127.0.0.1", 0), None)
+        self.replica, self.address, self.lost = replica, f"127.0.0.1:{self.server_address[1]}", []
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def finish_request(self, request, _):
+        caller = brokers.Client(0, sock=request)
+        with suppress(OSError):
+            while True:
+                header, body = caller.receive()
+                code = header["code"]
+                with closing(brokers.Client(NAMESRV_PORT if code in OF_NAMESERVERS else self.replica.port)) as server:
+                    server.sock.sendall(brokers.frame(header, body))
+                    header, body = server.receive()
+                if code in (TIMER_CANCEL, DECIDE) and code not in self.lost:
+                    self.lost.append(code)
+                    return
+                request.sendall(brokers.frame(header, re.sub(rb'"127\.0\.0\.1:\d+"', f'"{self.address}"'.encode(), body)))
+
+
+def test_a_lost_answer_is_asked_for_again(root):
+    leader = start(root, transactionTimeOut=3600_000).leader()
+    client = leader.client()
+    send(client, "T", "timer", TIMER_DELAY_SEC=3600)
+    half(client, "order")
+    with LossyRelay(leader) as relay:
+        for change in (("timer", "cancel", "T", "--id", "timer"), ("tx", "commit", "order")):
+            steps = json.loads(admin(*change, "--json", "-n", relay.address, namesrv=False))
+            assert [s["result"] for s in steps] == ["done"]
+        relay.shutdown()
+    assert relay.lost == [TIMER_CANCEL, DECIDE] and client.read_all("T") == [b"order"]
 
 
 def as_user(cluster, user, *args):
