@@ -99,6 +99,7 @@ int transactions_load(struct site site, const char *id, struct route_broker *bro
 {
     char offset_id[OFFSET_ID_MAX + 1];
     uint64_t position;
+    *half = (struct half_facts){0};
     int rc = transactions_offset_id(site, id, offset_id, err);
     rc = rc != 0 ? rc : find_place(site, offset_id, broker, &position, err);
     rc = rc != 0 ? rc : load_half(site, broker, position, half, err);

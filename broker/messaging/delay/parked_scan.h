@@ -10,7 +10,7 @@
 #include "broker/pipeline/context/context.h"
 #include "broker/state/state.h"
 #include "common/runtime/pieces.h"
-#include "dledger/store/store.h"
+#include "dledger/node.h"
 
 #define PARKED_SCAN_BATCH 128u /* It limits the messages that one piece reads. */
 

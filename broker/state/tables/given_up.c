@@ -66,6 +66,6 @@ void given_up_record_release(struct state *s)
     if (!q.topic)
         return;
     uint64_t end = ((const struct topic_rec *)q.topic)->queues[0].max;
-    (void)dispositions_fill(s, &q, 0, end,
-                            DISPOSITION_DISCARDED); /* In a full table, the rest is still listed. */
+    /* In a full table, the rest is still listed. */
+    (void)dispositions_fill(s, &q, 0, end, DISPOSITION_DISCARDED);
 }

@@ -215,7 +215,8 @@ def test_racing_deciders_agree_across_a_failover(root):
         """Returns whether the answer says that the transaction is committed, or None if it says nothing."""
         chance = random.Random(seed)
         commits, is_producer = chance.random() < 0.5, seed % 3 == 0
-        words = {"topic": "T", "decision": "commit" if commits else "rollback", "commitOrRollback": COMMIT if commits else ROLLBACK}
+        words = {"topic": "T", "decision": "commit" if commits else "rollback",
+                 "commitOrRollback": COMMIT if commits else ROLLBACK}
         with closing(chance.choice(followers).client()) as client:
             answer = brokers.refusal(client.call, END if is_producer else DECIDE, places[name] | words)
         if answer.code == 0:
@@ -347,7 +348,8 @@ def test_connections_name_their_user(root):
         rows = value_for(cluster, "admin", "user", "connections", "app")
         return {(c["brokerAddr"].split(":")[1], c["protocol"], c["clientId"]) for c in rows}
 
-    left = {(str(leader.port), "remoting", "consumer"), (str(follower.port), "remoting", "producer"), (str(follower.port), "grpc", "grpc")}
+    left = {(str(leader.port), "remoting", "consumer"), (str(follower.port), "remoting", "producer"),
+            (str(follower.port), "grpc", "grpc")}
     until(lambda: connections() == left | {(str(last.port), "remoting", None)}, "all replicas name the connections")
     silent.close()
     value_for(cluster, "admin", "user", "delete", "app")
