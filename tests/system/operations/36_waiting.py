@@ -18,7 +18,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "lib"))
 import brokers
 import grpc_cluster
 import owing
-from archives import Unarchived, bounds
+from archives import RUNTIME_INFO, Unarchived, bounds
 from brokers import until
 from certificates import EXPIRED
 from closed import Closed
@@ -163,6 +163,8 @@ def test_given_up_transactions_wait_for_an_operator(root):
     await_registered(2, leaders=1)
     until(lambda: leader.metrics().get("ledgermq_given_up_transactions") == 5, "the new leader counts them")
     assert is_reported() and "GIVEN_UP" in admin("txList")
+    for_console = json.loads(leader.client().call(RUNTIME_INFO, {"otherServers": "true"})[1])["table"]
+    assert for_console["givenUpTransactions"] == "5"
     described = value("tx", "describe", "commit", "--topic", "T")
     assert (described["outcome"], described["keys"]) == ("GIVEN_UP", "key-commit") and "never decided" in described["reason"]
 

@@ -200,12 +200,8 @@ static void kv_vitals(struct jw *w, const struct report_handlers *handlers)
     jw_put_u64_text(w, "diskSpaceCleanForciblyRatio", (uint64_t)f->settings->disk_force_percent);
     jw_put_cstr(w, "diskFull", disk_space_is_short(handlers->disk_space, &why) ? why : "");
     kv_silent_nameservers(w, f);
-    if (!gate_role(f->gate)->serving)
-        return;
-    kv_absent_topics(w, f);
-    char count[24];
-    snprintf(count, sizeof count, "%llu", (unsigned long long)given_up_count(f->state));
-    jw_put_cstr(w, "givenUpTransactions", count);
+    if (gate_role(f->gate)->serving)
+        kv_absent_topics(w, f);
 }
 
 /* RocketMQ's tools fail without these keys. What they count does not exist here, or is not measured. */
@@ -281,12 +277,15 @@ void handle_runtime_info(struct request *req)
     jw_put_u64_text(&w, "pullsSentBack", metric_get(&f->counters->readers_sent_back));
     kv_security(&w, handlers);
     bool wants_others = remoting_bool_or(req->cmd, "otherServers", false);
-    if (remoting_bool_or(req->cmd, VITALS_FIELD, false))
+    bool wants_vitals = remoting_bool_or(req->cmd, VITALS_FIELD, false);
+    if (wants_vitals)
         kv_vitals(&w, handlers);
     else if (wants_others)
         kv_silent_nameservers(&w, f);
     if (wants_others && gate_role(f->gate)->serving)
         kv_catalogue(&w, handlers);
+    if ((wants_vitals || wants_others) && gate_role(f->gate)->serving)
+        jw_put_u64_text(&w, "givenUpTransactions", given_up_count(f->state));
     uint64_t earliest_ms = state_earliest_ms(f->state);
     jw_put_u64_text(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
     jw_put_u64_text(&w, "bootTimestamp", f->started_ms);
