@@ -4,8 +4,8 @@ SEND_PATH := $(call sources,broker/pipeline/request broker/messaging/produce bro
   $(addprefix broker/,process/hooks.c process/intake.c process/modules.c pipeline/quota/throttle.c \
     protocols/remoting/handle_send.c protocols/remoting/queue_ops.c storage/retention/disk_space.c storage/retention/retention.c \
     pipeline/admission/admission.c pipeline/creation/create.c pipeline/replica/level.c) \
-  $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c tables/age.c tables/append.c \
-    tables/repeats.c tables/topics.c tables/traffic.c) \
+  $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c retention/age.c tables/append.c \
+    tables/repeats.c tables/topics.c) \
   $(addprefix broker/protocols/grpc/,ack_wire.c messaging.c methods.c send_message.c send_wire.c submission.c \
     core/arena.c core/bridge.c core/call.c core/sessions.c core/usage.c core/values.c core/delivery.c \
     core/resource.c consume/ack.c consume/consumer.c consume/encoding.c consume/operation.c \

@@ -348,6 +348,7 @@ static void add_stored(struct life *l, const struct copy *c)
     struct life_event *e = add_event(l, what, c->store_ms, group, leader);
     e->failed = str_starts(topic, DLQ_PREFIX);
     put_members(l, e, c->facts, place);
+    put_text(l, e, "letter", json_get_str(json_get(c->facts, "letter"), "disposition"));
     if (!json_get(c->facts, "members")) /* a RocketMQ broker */
         return;
     e = add_event(l, "on a majority", c->store_ms, group, leader);

@@ -28,6 +28,7 @@ static struct filter_history *add(struct state *s, struct topic_rec *t, struct s
 
 static void remove_filter(struct filter_history *h, struct used_filter *f)
 {
+    ENSURE(h->count > 0 && h->count <= FILTER_HISTORY_MAX);
     free((char *)f->expression.p);
     free(f->from);
     *f = h->filters[--h->count];

@@ -16,7 +16,7 @@ from library_client import send_fields
 from light_client import LiteConsumer
 from mqadmin import admin
 
-PUT_TOPIC, PUT_GROUP, POP, ACK = 17, 200, 200050, 200051
+PUT_TOPIC, SEND_BACK, PUT_GROUP, POP, ACK = 17, 36, 200, 200050, 200051
 HOUR_MS = 3600000
 
 
@@ -99,7 +99,7 @@ def verdicts_outlive_the_leader(root):
     mqadmin.await_registered(2, leaders=1)
     assert reasons("k1") == {"pulls": "committed", "late": "beforeStart", "slow": "behind", "picky": "rejected",
                              "passed": "reset", "undone": "committed", "rewound": "again", "redone": "acknowledged",
-                             "pops": "acknowledged", "pop-passed": "reset", "pop-picky": "rejected", "clone": "reset"}, reasons("k1")
+                             "pops": "acknowledged", "pop-passed": "reset", "pop-picky": "rejected", "clone": "reset"}
     last = reasons("k2")
     assert [last[name] for name in ("late", "picky", "pop-passed", "pop-picky")] == ["committed"] * 2 + ["acknowledged"] * 2, last
     assert re.search(r"^passed +reset +0 +a reset .* \(20\d\d-", admin("message", "describe", "k1"), re.M)
@@ -132,6 +132,27 @@ def a_lite_group_has_verdicts_too(root):
     assert [reasons(key, "sessions") for key in ("k10", "k11")] == [{"chat": "acknowledged"}, {"chat": "behind"}]
     admin("resetLiteOffset", "-g", "chat", "-p", "sessions", "-s", "now", "--discard")
     assert reasons("k11", "sessions") == {"chat": "beyond"}
+
+
+def a_dead_letter_waits_until_it_is_resent_or_discarded(root):
+    client = start_one(root)
+    join(client, "g")
+    for message in messages(client.pull("T", 0, 0, group="g")[1]):
+        client.call(SEND_BACK, {"group": "g", "offset": message["position"], "delayLevel": -1})
+    consume(client, "g", 0, 2)
+    ids = f"{0:032X}", f"{1:032X}"
+    until(lambda: "%DLQ%g" in admin("topicList").split(), "the dead letters are registered")
+    assert [reasons(name) for name in ids] == [{"g": "deadLetter"}] * 2
+    for action, name in zip(("discard", "resend"), ids, strict=True):
+        (letter,), _ = lines("message", "find", "%DLQ%g", "--id", name)
+        admin("dlq", action, "g", "--id", letter["offsetMsgId"])
+    assert reasons(ids[0]) == {"g": "discarded"}
+    client.pull("%RETRY%g", 0, 0, group="g")
+    until(lambda: reasons(ids[1]) == {"g": "inFlight"}, "the group has an offset on its retry topic")
+    (life,), _ = lines("message", "describe", "T", ids[1])
+    assert [e["letter"] for e in life["events"] if e["event"] == "dead"] == ["resent"]
+    client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "%RETRY%g", "queueId": 0, "commitOffset": 1})
+    assert reasons(ids[1]) == {"g": "committed"}
 
 
 def numbers(found):
@@ -170,8 +191,9 @@ def a_search_spans_topics(root):
 def a_topic_is_covered_by_the_page_that_begins_it(root):
     start_one(root)
     api = Console(root).start().login()
-    first = until(lambda: (page := api.get("/messages", want=None, topic="U", key="order-7", limit=1)).get("rows") and page, "a hit")
-    second = api.get("/messages", topic="U", key="order-7", limit=1, next=first["next"])
+    query = {"topic": "U", "key": "order-7", "limit": 1}
+    first = until(lambda: (page := api.get("/messages", want=None, **query)).get("rows") and page, "a hit")
+    second = api.get("/messages", **query, next=first["next"])
     assert [(page["covered"], page["left"], len(page["rows"])) for page in (first, second)] == [(1, 0, 1), (0, 0, 1)]
 
 
@@ -188,4 +210,5 @@ def a_waiting_timer_is_found_in_its_topic(root):
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in (
         verdicts_outlive_the_leader, a_lite_group_has_verdicts_too, a_key_names_all_its_messages, a_search_spans_topics,
-        a_topic_is_covered_by_the_page_that_begins_it, a_waiting_timer_is_found_in_its_topic)]))
+        a_topic_is_covered_by_the_page_that_begins_it, a_waiting_timer_is_found_in_its_topic,
+        a_dead_letter_waits_until_it_is_resent_or_discarded)]))
