@@ -231,9 +231,8 @@ static int check_complete(struct admin *a, struct err *err)
             return err_set(err, ERR_INVALID, "%s: -%c (%s) is missing", a->name, o->letter, o->name);
         if (o[1].kind == OPT_SHORTCUT)
             return err_set(err, ERR_INVALID, "%s: give --%s or --%s", a->name, alias, o[1].name);
-        return err_set(err, ERR_INVALID, "%s: %s%s is missing%s", a->name,
-                       admin_option_stands_alone(o) ? "the " : "--", alias,
-                       o->kind == OPT_SECOND_NAME && o != name ? "; it comes second, after the topic" : "");
+        return err_set(err, ERR_INVALID, "%s: %s%s is missing", a->name,
+                       admin_option_stands_alone(o) ? "the " : "--", alias);
     }
     return 0;
 }

@@ -37,7 +37,6 @@ enum option_kind {
     LIST_MASK = 0x70,
     /* Added to OPT_VALUE or OPT_REQUIRED, it makes the option positional too. Bare words fill these in their order. */
     STANDS_ALONE = 0x80,
-    OPT_SECOND_NAME = OPT_REQUIRED | STANDS_ALONE, /* It follows an OPT_NAME. */
 };
 
 struct admin_option {
