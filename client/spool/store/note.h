@@ -23,7 +23,7 @@ enum {
 /* This explains a PIN_AWAITED, and takes the group's name. */
 #define AWAITED_FORMAT                                                                              \
     "consumer group %s must first consume the older messages; if it is gone for good, run mqadmin " \
-    "deleteSubGroup -r true"
+    "group delete"
 
 struct note_pin {
     struct str topic, value;
