@@ -24,6 +24,7 @@ static void add_row(struct lags *l, const struct json *member)
                         .lag_ms = json_get_i64(member, "lagMillis", -1),
                         .stuck_ms = json_get_i64(member, "stuckMillis", -1),
                         .stuck_position = json_get_i64(member, "stuckPosition", -1),
+                        .stuck_offset = json_get_i64(member, "stuckOffset", -1),
                         .pop = json_get_bool(member, "pop", false),
                         .retried = json_get_i64(member, "retried", 0),
                         .max_attempt = json_get_i64(member, "maxAttempt", 0)};

@@ -16,7 +16,7 @@ struct lag_row {
     char client[256];                    /* "": not known */
     int64_t end, offset, lag, in_flight; /* without an offset, lag and in_flight mean nothing */
     int64_t consumed_ms;                 /* when the last consumed message was stored; 0: there is none */
-    int64_t lag_ms, stuck_ms, stuck_position;
+    int64_t lag_ms, stuck_ms, stuck_position, stuck_offset;
     bool pop;                     /* The group consumes the queue by POP. */
     int64_t retried, max_attempt; /* As in struct place; 0 without POP. */
 };

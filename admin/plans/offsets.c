@@ -32,6 +32,9 @@ static void take_row(struct step *s, const struct json *row, char **offset)
     value_set_number(offset, json_get_i64(row, "before", -1));
     s->min = json_get_i64(row, "minOffset", 0);
     s->max = json_get_i64(row, "maxOffset", 0);
+    s->finished_passed =
+        json_get_i64(row, "finishedPassed", s->finished_passed); /* Only a dry run has these. */
+    s->finished_repeated = json_get_i64(row, "finishedRepeated", s->finished_repeated);
 }
 
 /* Such a step is sent with onlyForward. A hanging consumer may wake up just before the write and get a thousand
@@ -66,8 +69,8 @@ static void weigh_offset(struct plan *p, struct step *s)
     if (before < s->min || after < s->min)
         plan_warn(p, "outsideKept");
     int64_t forward = MAX(after, s->min) - MAX(before > s->max ? MAX(s->max, 0) : before, s->min);
-    s->skipped = MAX(forward, 0);
-    s->repeated = MAX(-forward, 0);
+    s->skipped = MAX(forward - s->finished_passed, 0);
+    s->repeated = MAX(-forward, 0) + s->finished_repeated;
 }
 
 /* If offsets are still to be written, as in the preview of an undo, the group's consumers may stand in the way. */
@@ -380,7 +383,9 @@ static void count_unread(struct plan *p)
             reads |= value_number(end->before) >= 0;
         for (struct step *s = first; s < end && reads; s++)
             if (!value_equal(s->before, s->after))
-                s->unread = MAX(position_of(s, s->after, s->max) - position_of(s, s->before, s->min), 0);
+                s->unread = MAX(position_of(s, s->after, s->max) - position_of(s, s->before, s->min) -
+                                    s->finished_passed,
+                                0);
     }
 }
 
@@ -444,7 +449,7 @@ int preview_copy_offsets(struct plan *p, struct err *err)
     return rc != 0 ? rc : add_counted_move(p, m, false, err);
 }
 
-int preview_skip_message(struct plan *p, struct err *err)
+int preview_pass_message(struct plan *p, struct err *err)
 {
     struct move m = to_the_end;
     m.is_of_one_piece = true;

@@ -7,14 +7,15 @@
 #define CLIENT_ADMIN_PLANS_OFFSETS_H
 
 #include "admin/plans/plan.h"
+#include "admin/plans/skip.h"
 
 extern const struct step_kind offset_kind;
 
 plan_preview preview_skip_backlog; /* group [topic] [queueId] [onlyBack] */
 plan_preview preview_reset_offset; /* the same, and time: ms since 1970, -1 for the end */
 plan_preview preview_set_offset;   /* group topic broker queueId offset */
-plan_preview
-    preview_skip_message; /* group topic broker queueId [offset]: only if the group still stands there */
+/* group topic broker queueId [offset]: one message further, only if the group still stands there */
+plan_preview preview_pass_message;
 plan_preview preview_copy_offsets; /* group from [topic] */
 plan_preview
     preview_set_offsets; /* group topic offsets: "broker-a:0=17,1=-1;broker-b:0=4", where -1 is none */

@@ -53,9 +53,11 @@ struct step {
     bool is_before_unknown;    /* Only a direct plan and a setting allow that. */
     int64_t min, max;          /* offsets of its queue */
     int64_t skipped, repeated; /* messages that a group will miss, or get again; -1: unknown */
-    int64_t unread;            /* messages that its consumer group is owed, and gives up; -1: unknown */
-    int64_t messages;          /* that are deleted, sent or moved; -1: unknown */
-    char *deletions;           /* value.h: what it takes away (deletion.h), or NULL */
+    /* Of the messages above its offset that a POP group has finished, a reset passes or repeats so many. */
+    int64_t finished_passed, finished_repeated;
+    int64_t unread;   /* messages that its consumer group is owed, and gives up; -1: unknown */
+    int64_t messages; /* that are deleted, sent or moved; -1: unknown */
+    char *deletions;  /* value.h: what it takes away (deletion.h), or NULL */
     enum step_result result;
     bool is_absent;           /* Its broker group is down, so it is read from and written to the catalogue. */
     struct share_names named; /* The change sets these fields, even where their values stay. */

@@ -355,7 +355,9 @@ static void add_queue(struct census_page *p, const struct change *c)
         return;
     struct queue_facts *q = &share->queues[c->queue.id];
     float came = !p->share_is_new && c->queue.max > q->max ? (float)(c->queue.max - q->max) : 0;
-    *q = (struct queue_facts){c->queue.min, c->queue.max, c->queue.newest_ms, q->lately + came};
+    *q = (struct queue_facts){c->queue.min, c->queue.max, c->queue.newest_ms,
+                              (uint32_t)(c->queue.waiting < UINT32_MAX ? c->queue.waiting : UINT32_MAX),
+                              q->lately + came};
 }
 
 static void add_reader(struct census_page *p, const struct change *c)

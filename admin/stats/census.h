@@ -42,7 +42,8 @@ struct source {
 
 struct queue_facts {
     uint64_t min, max, newest_ms;
-    float lately; /* a decaying count of new messages, by which the topic's rate is shared out */
+    uint32_t waiting; /* see CHANGE_QUEUE */
+    float lately;     /* a decaying count of new messages, by which the topic's rate is shared out */
 };
 
 struct share {

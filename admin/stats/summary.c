@@ -1,9 +1,11 @@
 /* summary.c - see summary.h. */
 #include "admin/stats/summary.h"
 
+#include "common/protocol/codes.h"
 #include "common/protocol/reserve_time.h"
 
 #define RATE_SPAN_MS 60000.0 /* brokers tell the mean of so long */
+#define BACKLOG_MS   10000.0 /* A message that has waited for longer is not just awaiting its commit. */
 #define RANK_STEP    1e14    /* more than any lag */
 
 static const struct summary nothing = {.as_of_ms = UNKNOWN,
@@ -60,7 +62,7 @@ static void add_bookmarks(struct summary *s, struct diagnosis *d, const struct s
                           const struct reader *reader)
 {
     double pace = 0;
-    bool falls_behind = false;
+    bool has_backlog = false;
     for (uint32_t i = 0; (reader || share->queues) && i < share->queue_count; i++) {
         struct place p = census_bookmark(share, reader, i).place;
         if (diagnosis_add(d, &p, share_now_ms(share), &share->source->patience)) {
@@ -74,11 +76,16 @@ static void add_bookmarks(struct summary *s, struct diagnosis *d, const struct s
         s->lost += p.offset < p.begin ? (double)(p.begin - p.offset) : 0;
         if (p.still_ms > 0 && !place_is_stuck(&p, share_now_ms(share), share->source->patience.stuck_ms)) {
             pace += (double)p.pace / 1000;
-            falls_behind |= p.growing_ms > 0;
+            has_backlog |= p.growing_ms > 0 || (p.pace > 0 && share_age_ms(share, p.oldest_ms) > BACKLOG_MS);
+            s->falls_behind |= p.growing_ms > 0;
+        } else if (place_lag(&p) == 0 && p.consumed_ms > 0 &&
+                   share_age_ms(share, p.consumed_ms) < RATE_SPAN_MS) {
+            pace += (double)p.pace / 1000;
         }
     }
     /* A slow client fetches at full speed until its buffer is full. Then what counts is what it commits. */
-    s->out_rate = figure_sum(s->out_rate, falls_behind ? pace : reader ? share_rate(share, reader->rate) : 0);
+    s->out_rate = figure_sum(s->out_rate, has_backlog ? pace : reader ? share_rate(share, reader->rate) : 0);
+    s->has_backlog |= has_backlog;
 }
 
 struct summary summary_of_reading(const struct reading *r)
@@ -183,13 +190,30 @@ struct summary summary_of_group(const struct census_group *g)
     return s;
 }
 
+uint64_t summary_dead_letters(const struct census *c, const struct census_group *g)
+{
+    const struct census_topic *t = census_topic_of(c, DLQ_PREFIX, g);
+    uint64_t count = 0;
+    for (const struct share *share = t ? t->shares : NULL; share; share = share->next)
+        for (uint32_t i = 0; share->queues && i < share->queue_count; i++)
+            count += share->queues[i].waiting;
+    return count;
+}
+
 /* ---- what it means ---- */
+
+static bool has_only_dead_letters(const struct summary *s)
+{
+    return s->verdict.state == LAG_FINE && s->dead_letters > 0;
+}
 
 /* A group that hangs at one broker group does not become fine when that one dies. */
 const char *summary_state(const struct summary *s)
 {
     bool only_seems_fine = !lag_is_fault(s->verdict.state) && str_is(str_of(s->why), "partial");
-    return s->known && !only_seems_fine ? lag_state_name(s->verdict.state) : "unknown";
+    if (!s->known || only_seems_fine)
+        return "unknown";
+    return has_only_dead_letters(s) ? "deadLetters" : lag_state_name(s->verdict.state);
 }
 
 bool summary_is_shown(const struct summary *s)
@@ -199,7 +223,9 @@ bool summary_is_shown(const struct summary *s)
 
 double summary_rank(const struct summary *s)
 {
-    return s->known ? s->verdict.state * RANK_STEP + figure_max(s->lag, 0) : -1;
+    return s->known
+               ? (s->verdict.state + (has_only_dead_letters(s) ? 0.5 : 0)) * RANK_STEP + figure_max(s->lag, 0)
+               : -1;
 }
 
 double summary_done_in_ms(const struct summary *s)
@@ -234,6 +260,14 @@ static bool would_gain_by_pop(const struct summary *s)
            !summary_bookmark(s).lock_holder;
 }
 
+/* The incoming rate remembers a burst for a minute, so a backlog that does not grow is being caught up with, too. */
+static const char *cause_of_lag(const struct summary *s)
+{
+    if (summary_done_in_ms(s) > 0)
+        return "catchingUp";
+    return s->falls_behind ? "fallingBehind" : s->has_backlog ? "catchingUp" : "none";
+}
+
 struct advice summary_advice(const struct summary *s)
 {
     switch (s->verdict.state) {
@@ -241,8 +275,10 @@ struct advice summary_advice(const struct summary *s)
         if (summary_bookmark(s).place.failing_ms > 0)
             return (struct advice){"deliveryFails", {"readBrokerLog"}};
         if (summary_bookmark(s).place.leases_full)
-            return (struct advice){"leasesFull", {"showStack", "restartClient"}};
-        if (s->pop) /* One message cannot hold up a POP group, so skipping it would not help. */
+            return (struct advice){"leasesFull", {"showStack", "restartClient", "skipMessage"}};
+        if (summary_bookmark(s).place.unfinished)
+            return (struct advice){"messageHangs", {"showStack", "restartClient", "skipMessage"}};
+        if (s->pop)
             return (struct advice){"notReceived", {"showStack", "restartClient"}};
         if (summary_bookmark(s).place.in_flight == 0)
             return (struct advice){"notPulled", {"showStack", "restartClient"}};
@@ -277,7 +313,7 @@ struct advice summary_advice(const struct summary *s)
     case LAG_RELAYED:
         return (struct advice){.cause = "relayed"};
     default:
-        return (struct advice){.cause = summary_done_in_ms(s) > 0 ? "catchingUp" : "none"};
+        return (struct advice){cause_of_lag(s), {has_only_dead_letters(s) ? "listLetters" : NULL}};
     }
 }
 

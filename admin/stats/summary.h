@@ -18,6 +18,8 @@ struct summary {
     double as_of_ms; /* of the oldest part */
     double lag, lag_ms, lost, in_rate, out_rate, consumed_ms;
     bool pop;                          /* Of a reading: it consumes by POP. */
+    bool has_backlog, falls_behind;    /* Of a reading: it works on a backlog, and that grows. */
+    uint64_t dead_letters;             /* Its group's, if the caller has set it by summary_dead_letters. */
     uint64_t kept;                     /* Of a reading; see struct place. */
     uint32_t queues;                   /* of a topic, or of a reading */
     uint32_t readings;                 /* groups of a topic; topics of a group without its retry topic */
@@ -33,7 +35,11 @@ struct summary summary_of_reading(const struct reading *r);
 struct summary summary_of_topic(const struct census_topic *t); /* with the greatest lag of its groups */
 struct summary summary_of_group(const struct census_group *g); /* with the sum of its lags */
 
-const char *summary_state(const struct summary *s); /* lag_state_name, or "unknown" */
+/* Returns the group's dead letters that were neither resent nor discarded, as far as broker groups have told. */
+uint64_t summary_dead_letters(const struct census *c, const struct census_group *g);
+
+/* Returns lag_state_name, "unknown", or "deadLetters" if only those keep it from being fine. */
+const char *summary_state(const struct summary *s);
 /* Every group reads its retry topic. That is worth a row only while something waits there. */
 bool summary_is_shown(const struct summary *of_reading);
 /* Greater is worse: by state, then by lag. */

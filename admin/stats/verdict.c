@@ -47,7 +47,7 @@ KIND(recalled, "recalled", WEIGHT_NOTE, true, "timers that never came: recalled"
 KIND(filtered, "filtered", WEIGHT_NOTE, true,
      "passed but not finished, by a group whose filter is not known");
 KIND(duplicate, "duplicate", WEIGHT_NOTE, false, "kept from the program by its table of finished keys");
-KIND(resent, "resent", WEIGHT_NOTE, false, "dead letters that dlqResend has given back");
+KIND(resent, "resent", WEIGHT_NOTE, false, "dead letters that dlq resend has given back");
 
 /* ---- columns ---- */
 

@@ -9,6 +9,7 @@
 #include "broker/messaging/lite/lite.h"
 #include "broker/messaging/migration/handlers.h"
 #include "broker/messaging/redelivery/redelivery.h"
+#include "broker/messaging/skip/skip.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/storage/snapshot/backup_requests.h"
 #include "common/protocol/codes.h"

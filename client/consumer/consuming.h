@@ -172,6 +172,8 @@ void pq_go_on(struct process_queue *pq);
 void pq_begin_anew(struct process_queue *pq, int64_t start);
 /* The same on purpose, also backwards: the broker is to take a lower offset than it has. */
 void pq_seek(struct process_queue *pq, int64_t offset);
+/* Gives up the message with this position and store time, if the queue has it, because an operator has skipped it. */
+void pq_drop_skipped(struct process_queue *pq, int64_t position, int64_t store_ms);
 void pq_tick(struct process_queue *pq, uint64_t now_ms);
 /* Take what the program has finished, and let all queues go on that waited for it. Those that leave may be freed. */
 void queues_collect(struct lmq_consumer *c);

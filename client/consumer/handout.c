@@ -333,6 +333,9 @@ void tray_pass_over(struct item *i)
 {
     struct tray *l = i->tray;
     pthread_mutex_lock(&l->handout->mutex);
+    if (i->state == ITEM_BEHIND)
+        keys_remove(i);
+    leave_state(i);
     l->again -= i->comes_again;
     i->comes_again = false;
     leave_key(i);

@@ -76,8 +76,8 @@ void handout_hurry(struct handout *h);
 void tray_init(struct tray *l, struct handout *h, struct process_queue *queue, enum tray_order order);
 /* Idle items, each at its place by offset. Call handout_look soon. */
 void tray_put(struct tray *l, struct item_list *items);
-/* This idle item is about to be freed, and does not come again after all: an orderly tray, or its key, goes on behind
- * it. */
+/* This item is about to be freed, and does not come again after all: an orderly tray, or its key, goes on behind it.
+ * Whatever its state was, it is idle afterwards, and its token is over. */
 void tray_pass_over(struct item *i);
 /* Makes idle, and appends to `to`, the item if it waits to be taken, and all items that wait behind the first one of
  * its key. An item that has failed no longer holds back its key. One that is out, or not collected, stays so. */

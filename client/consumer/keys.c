@@ -49,6 +49,13 @@ struct item *keys_leave(struct key **keys, struct item *i)
     return next;
 }
 
+void keys_remove(struct item *i)
+{
+    TAILQ_REMOVE(&i->key->behind, i, place);
+    i->state = ITEM_IDLE;
+    i->key = NULL;
+}
+
 void keys_take_back(struct key *keys)
 {
     struct item *i;

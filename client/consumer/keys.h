@@ -14,6 +14,8 @@
 bool keys_enter(struct key **keys, struct item *i);
 /* It is finished. Returns the next message of its key, IDLE; or NULL. */
 struct item *keys_leave(struct key **keys, struct item *i);
+/* Takes an item that is ITEM_BEHIND out of its key. It becomes IDLE. */
+void keys_remove(struct item *i);
 /* What is behind becomes IDLE and has no key any more. */
 void keys_take_back(struct key *keys);
 /* The same for one key; the items are appended to `to`. */

@@ -1,12 +1,13 @@
 /*
- * obey.c - what an operator has a broker tell or ask a consumer: go on at these offsets (220), where are you (221),
- * what are you doing (307), consume this (309). [loop]
+ * obey.c - what an operator has a broker tell or ask a consumer: go on at these offsets, or drop this message (220),
+ * where are you (221), what are you doing (307), consume this (309). [loop]
  */
 #include "client/consumer/consuming.h"
 #include "client/state/group.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
+#include "common/protocol/skip.h"
 
 #define TABLE_NODES_MAX  400000u /* 65,536 queues */
 #define STATUS_MAX_BYTES (8u << 20)
@@ -37,6 +38,15 @@ static void reset_offsets(struct lmq_consumer *c, struct str body)
             reset_queue(c, &q, json_i64(table->type == JSON_ARRAY ? json_get(row, "offset") : row, -1));
     }
     json_free(doc);
+}
+
+static void drop_skipped(const struct lmq_consumer *c, const struct remoting_cmd *cmd)
+{
+    struct process_queue *pq;
+    TAILQ_FOREACH(pq, &c->queues, link)
+        if (str_is(remoting_str(cmd, "topic"), pq->subscription->topic))
+            pq_drop_skipped(pq, remoting_i64_or(cmd, FIELD_SKIPPED_POSITION, -1),
+                            remoting_i64_or(cmd, FIELD_SKIPPED_STORE_MS, -1));
 }
 
 static void write_offset(struct jw *w, const struct process_queue *pq)
@@ -73,7 +83,10 @@ static void answer_running(const struct lmq_consumer *c, const struct reply_to *
 void consumer_obey(struct lmq_consumer *c, struct line *line, const struct remoting_cmd *cmd)
 {
     if (cmd->code == RESET_CONSUMER_CLIENT_OFFSET) { /* one-way */
-        reset_offsets(c, cmd->body);
+        if (remoting_str(cmd, FIELD_SKIPPED_POSITION).len > 0)
+            drop_skipped(c, cmd);
+        else
+            reset_offsets(c, cmd->body);
         return;
     }
     struct reply_to reply = line_reply_to(line);

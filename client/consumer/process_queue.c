@@ -308,6 +308,20 @@ void pq_seek(struct process_queue *pq, int64_t offset)
     pq_begin_anew(pq, offset);
 }
 
+void pq_drop_skipped(struct process_queue *pq, int64_t position, int64_t store_ms)
+{
+    struct item *i = pq->state == PQ_PULLING ? TAILQ_FIRST(&pq->pending) : NULL;
+    while (i && (i->message->physical_offset != position || i->message->store_ms != store_ms))
+        i = TAILQ_NEXT(i, link);
+    if (!i)
+        return;
+    tray_pass_over(i);
+    retry_forget(i);
+    once_forget(i);
+    item_free(i);
+    after_collect(pq);
+}
+
 static void take_outcome(struct item *i)
 {
     i->tray->queue->consumed_ms = pq_now_ms(i->tray->queue);

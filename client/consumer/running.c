@@ -11,6 +11,7 @@
 #include "client/route/groups.h"
 #include "common/base/clock.h"
 #include "common/json/json_put.h"
+#include "common/protocol/skip.h"
 
 #define MESSAGES_NAMED_MAX 1000u /* those that are out for longest */
 #define THREADS_MAX_BYTES  (MESSAGES_NAMED_MAX * 1024u)
@@ -30,6 +31,7 @@ static void write_properties(struct jw *w, const struct lmq_consumer *c, const s
     put_property(w, "PROP_CONSUMER_START_TIMESTAMP", c->made_ms);
     jw_put_cstr(w, "PROP_CONSUME_TYPE", c->model == LMQ_SHARED ? "CONSUME_POP" : "CONSUME_PASSIVELY");
     jw_put_cstr(w, "PROP_NAMESERVER_ADDR", c->client->options.namesrv);
+    jw_put_cstr(w, RUNNING_DROPS_SKIPPED, "true");
     put_property(w, "consumed", counts->consumed);
     put_property(w, "retried", counts->retried);
     put_property(w, "expired", counts->expired);

@@ -18,7 +18,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 
-#define CHANGE_NUMBERS  24u
+#define CHANGE_NUMBERS  27u
 #define CHANGE_NAME_MAX 400u
 
 /* With what the record's name is. Readers pass over kinds that they do not know. */
@@ -89,6 +89,9 @@ struct place {
     uint64_t kept_ms;     /* When the first of them was stored. */
     uint64_t at_reset;    /* 1: messages wait, and `offset` is still where an operator has set it. */
     uint64_t kept_offset; /* The offset of the first of those that are `kept`. */
+    uint64_t unfinished; /* 1: `still_ms` is that of a leased message, which its consumer has not finished. */
+    uint64_t unfinished_offset;
+    uint64_t unfinished_position; /* In a lite group, this position in the log names it instead. */
 };
 
 /* For how long a queue may stand still, be without a client, or fall behind, before that is said (diagnosis.h). */
@@ -121,6 +124,7 @@ struct change {
         } topic;
         struct {
             uint64_t id, min, max, newest_ms;
+            uint64_t waiting; /* In a dead-letter topic, so many were neither resent nor discarded. */
         } queue;
         struct {
             uint64_t rate, in_a_day;
@@ -159,6 +163,12 @@ static inline uint64_t place_lag(const struct place *p)
     uint64_t next = p->offset > p->begin ? p->offset : p->begin; /* Deleted messages are no lag. */
     uint64_t span = p->known && p->end > next ? p->end - next : 0;
     return span > p->settled ? span - p->settled : 0;
+}
+
+/* Returns the offset of the message that the queue waits for. */
+static inline uint64_t place_stalled_offset(const struct place *p)
+{
+    return p->unfinished ? p->unfinished_offset : p->offset > p->begin ? p->offset : p->begin;
 }
 
 static inline bool place_is_stuck(const struct place *p, uint64_t now_ms, uint64_t stuck_after_ms)

@@ -1,10 +1,11 @@
 /* diagnosis.c - see diagnosis.h. */
 #include "common/protocol/diagnosis.h"
 
-#define LOOKS             10u  /* at the lag, in slow_ms */
-#define FALLS             3u   /* so many looks in a row at a falling lag end its growth */
-#define UNEVEN_QUEUES_MIN 3u   /* of two queues one nearly always has more than half */
-#define UNEVEN_LAG_MIN    100u /* a handful of messages is never spread evenly */
+#define LOOKS             10u   /* at the lag, in slow_ms */
+#define PACE_SPAN_MIN_MS  2000u /* A pace between two looks is taken over at least so long. */
+#define FALLS             3u    /* so many looks in a row at a falling lag end its growth */
+#define UNEVEN_QUEUES_MIN 3u    /* of two queues one nearly always has more than half */
+#define UNEVEN_LAG_MIN    100u  /* a handful of messages is never spread evenly */
 
 const char *lag_state_name(enum lag_state state)
 {
@@ -95,6 +96,15 @@ static void follow_growth(const struct lag_trend *last, struct lag_trend *next)
         next->growing_ms = last->growing_ms ? last->growing_ms : last->looked_ms;
 }
 
+/* Between two looks, the last one's pace stands in for the rest of the period. A backlog that is new has none. */
+static void update_pace(struct lag_trend *t, uint64_t offset, uint64_t span_ms, uint64_t period_ms)
+{
+    uint64_t moved = (offset - t->offset) * 1000000;
+    if (span_ms >= PACE_SPAN_MIN_MS)
+        t->pace =
+            t->last_pace > 0 ? (moved + t->last_pace * (period_ms - span_ms)) / period_ms : moved / span_ms;
+}
+
 void lag_trend_note(struct lag_trend *t, uint64_t offset, uint64_t end, uint64_t now_ms, uint64_t slow_ms)
 {
     struct lag_trend next = {.looked_ms = now_ms, .offset = offset, .end = end};
@@ -102,12 +112,15 @@ void lag_trend_note(struct lag_trend *t, uint64_t offset, uint64_t end, uint64_t
         uint64_t span_ms = now_ms - t->looked_ms;
         if (span_ms <= slow_ms / LOOKS) {
             t->growing_ms = offset < end ? t->growing_ms : 0;
+            update_pace(t, offset, span_ms, slow_ms / LOOKS);
             return;
         }
         next.pace = (offset - t->offset) * 1000000 / span_ms;
         bool keeps_up = offset >= t->end; /* all that waited at the last look is consumed */
-        if (!keeps_up)
+        if (!keeps_up) {
+            next.last_pace = next.pace;
             follow_growth(t, &next);
+        }
     }
     *t = next;
 }

@@ -28,7 +28,7 @@ enum lag_state {
     LAG_AHEAD,           /* the offset is behind the queue's end */
     LAG_LOST,            /* the log has forgotten messages that were not consumed */
     LAG_NOBODY,          /* messages wait, and no client is there for them */
-    LAG_STUCK,           /* messages wait, a client is there, and the offset stands still */
+    LAG_STUCK,           /* a client is there, and the offset stands still or a message stays unfinished */
     LAG_STATES
 };
 const char *lag_state_name(enum lag_state state); /* "fine", "tooSlow", ... */
@@ -71,6 +71,7 @@ struct verdict diagnosis_verdict(const struct diagnosis *d, bool members_differ)
 struct lag_trend {
     uint64_t looked_ms, offset, end;
     uint64_t growing_ms, pace;
+    uint64_t last_pace; /* up to the last look; 0 if the group kept up then */
     uint64_t first_lag; /* at growing_ms */
     uint32_t falls;     /* looks in a row at which the lag had fallen */
 };

@@ -13,6 +13,7 @@ static const char *const examples[] = {
     "group describe billing",
     "group lag billing",
     "group reset billing --to -2h --dry-run",
+    "group skip billing --id 7F0000010001A2B3C4D5E6F700000001 --dry-run",
     "group create billing --retries 5",
     "group alter billing --enabled false",
     "group delete billing --dry-run",

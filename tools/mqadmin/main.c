@@ -24,6 +24,7 @@
 #define SUBJECTS(X) \
     X(daily_topic_verbs) \
     X(daily_group_verbs) \
+    X(skip_verbs) \
     X(daily_user_verbs) \
     X(daily_message_verbs) \
     X(daily_role_verbs) \

@@ -16,6 +16,7 @@
 #include "broker/state/base/compact.h"
 #include "broker/state/leases/leases.h"
 #include "broker/state/migration/migration.h"
+#include "broker/state/tables/dispositions.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/runtime/pieces.h"
@@ -86,9 +87,18 @@ static const struct lease_queue *leases_to_respect(const struct front *f, const 
     return continues ? leases : NULL;
 }
 
+/* Returns true if the order drops any of these offsets because an operator has skipped it. */
+static bool drops_skipped(const struct front *f, const struct harvest_order *o, uint64_t from, uint64_t end)
+{
+    const struct topic *t = o->keeps_skipped ? NULL : state_topic_by_uid(f->state, o->topic_uid);
+    return t && o->queue_id < t->queue_count &&
+           state_disposition_count(f->state, &(struct disposition_queue){o->group, t, o->queue_id},
+                                   DISPOSITION_SKIPPED, from, end) > 0;
+}
+
 static bool may_share(const struct front *f, const struct harvest_order *o)
 {
-    return o->shared_read && !o->filter && !leases_to_respect(f, o);
+    return o->shared_read && !o->filter && !leases_to_respect(f, o) && !drops_skipped(f, o, o->from, o->end);
 }
 
 static struct shared_read_key key_of(const struct front *f, const struct harvest_order *o, uint64_t end)
@@ -369,10 +379,12 @@ static bool take_rows(struct harvest *h, const struct index_row *rows, uint32_t 
     const struct lease_queue *leases = leases_to_respect(h->f, &h->order);
     const struct topic *t = state_topic(h->f->state, h->order.topic);
     dl_pos_t local_begin = state_local_begin(h->f->state, t);
+    bool has_skipped = drops_skipped(h->f, &h->order, h->crop.next, h->crop.next + n);
     for (const struct index_row *r = rows; r < rows + n && h->count < wanted; r++) {
         bool is_acknowledged = leases && h->crop.next < leases->cursor && !state_lease(leases, h->crop.next);
+        bool is_skipped = has_skipped && drops_skipped(h->f, &h->order, h->crop.next, h->crop.next + 1);
         /* size 0: the log has forgotten the message, or compaction has removed it */
-        if (r->size > 0 && !is_acknowledged && filter_row(h->order.filter, r)) {
+        if (r->size > 0 && !is_acknowledged && !is_skipped && filter_row(h->order.filter, r)) {
             if (*bytes > 0 && *bytes + r->size > h->f->settings->pull_bytes_max)
                 return false;
             const uint8_t *archived =

@@ -32,6 +32,7 @@ struct harvest_order {
     uint64_t client;             /* pending_client */
     size_t pull_bytes;           /* memory that the pull takes, with its request and its filter */
     bool skips_acknowledged;     /* What the group has acknowledged by POP is dropped. */
+    bool keeps_skipped;          /* Otherwise what an operator has skipped for the group is dropped. */
     /* Unless this is NULL, the crop's body may be shared with other orders, and must not be changed. */
     struct shared_read *shared_read;
     void (*done)(void *arg, const struct crop *crop);

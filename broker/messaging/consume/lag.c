@@ -12,6 +12,9 @@
 #include "broker/state/tables/drains.h"
 #include "common/base/clock.h"
 
+/* After so many new starts at the same offset, a consumer that has just subscribed gets no further time for it. */
+#define REWINDS_MAX 2u
+
 static uint64_t later(uint64_t a, uint64_t b)
 {
     return a > b ? a : b;
@@ -83,7 +86,8 @@ static struct lag measure(const struct group_progress *group_progress, struct st
         p->offset = drain_has_begun(drain) || !p->known ? drain->next[queue_id] : p->offset;
         p->known = p->relayed = true;
     }
-    bool pops = !p->relayed && pop_progress_count(f, group, t, p);
+    struct lease_counts counts = {0};
+    bool pops = !p->relayed && pop_progress_count(f, group, t, p, &counts);
     if (!p->known)
         return lag;
     const struct lease_queue *leases = p->relayed ? NULL : state_lease_queue(f->state, group, t, queue_id);
@@ -111,8 +115,18 @@ static struct lag measure(const struct group_progress *group_progress, struct st
     uint64_t waits_ms = pops     ? pop_progress_still_ms(f, group, t, p)
                         : leases ? state_store_time(f->state, topic, queue_id, reached)
                                  : first.store_ms;
-    if (s && !drain) /* during a drain its offsets are meant to stand still */
-        p->still_ms = later(later(waits_ms, begun_ms), wall_ms(f, later(pull.moved_ms, s->since_ms)));
+    if (!s || drain) /* during a drain its offsets are meant to stand still */
+        return lag;
+    uint64_t since_ms =
+        !pops && pull.rewinds >= REWINDS_MAX ? pull.moved_ms : later(pull.moved_ms, s->since_ms);
+    p->still_ms = later(later(waits_ms, begun_ms), wall_ms(f, since_ms));
+    if (pops)
+        pop_progress_note_unfinished(f, &counts, wall_ms(f, s->since_ms), p);
+    if (p->unfinished && lag_is_stuck(f, &lag)) {
+        struct index_row row = row_at(f, topic, p->unfinished_offset, &lag);
+        lag.position = row.size > 0 ? row.position : 0;
+        lag.client = pop_progress_holder(f, group, counts.unfinished, pull.client);
+    }
     return lag;
 }
 

@@ -15,8 +15,8 @@ struct group_progress;
 
 struct lag {
     struct place place;
-    const char *client; /* as in struct last_pull */
-    uint64_t position;  /* of the first unconsumed message in the log; 0: there is none, or its row is cold */
+    const char *client; /* as in struct last_pull, or the consumer that is stuck with a leased message */
+    uint64_t position;  /* of the message that the queue waits for; 0: there is none, or its row is cold */
     /* An index row is not in memory, and a time may be too late (state_store_time). Whoever can wait loads the row at
      * cold_offset and asks again. */
     bool cold;

@@ -17,6 +17,7 @@ struct stuck {
     const struct front *f;
     const struct group_progress *group_progress;
     uint64_t begun_ms, count; /* of the last round */
+    uint32_t lite_groups;
     /* The round under way. */
     uint64_t span_ms; /* Since the round before. */
     struct piecework work;
@@ -34,9 +35,9 @@ static void look_at_queue(struct stuck *s, const struct topic *t, uint32_t queue
     if (!lag_is_stuck(s->f, &lag))
         return;
     s->found++;
-    LOG_WARN_EVERY(LOG_EVERY_MS, "a queue is stuck, see mqadmin stuckQueues",
+    LOG_WARN_EVERY(LOG_EVERY_MS, "a queue is stuck, see mqadmin group lag",
                    "group=%s topic=%s queue=%u offset=%llu client=%s", s->group, t->name, queue_id,
-                   (unsigned long long)lag.place.offset, lag.client ? lag.client : "unknown");
+                   (unsigned long long)place_stalled_offset(&lag.place), lag.client ? lag.client : "unknown");
 }
 
 static void look_at_topic(struct stuck *s, const struct subscription *wanted)
@@ -100,9 +101,14 @@ void stuck_look(struct stuck *s)
     }
 }
 
+void stuck_note_lite_groups(struct stuck *s, uint32_t count)
+{
+    s->lite_groups = count;
+}
+
 uint64_t stuck_count(const struct stuck *s)
 {
-    return s->count;
+    return s->count + s->lite_groups;
 }
 
 struct stuck *stuck_new(const struct front *f, const struct group_progress *group_progress)

@@ -2,7 +2,8 @@
  * stuck.h - the leader looks for stuck queues, counts them for monitoring, and names one in its log.
  *
  * A queue is stuck for a group when a message has waited in it for queueStuckMs, while the group was online and its
- * offset did not move. Only subscriptions of groups that are online are looked at, in pieces. Loop thread.
+ * offset did not move; pop_progress.h has the rule for leases. Only subscriptions of groups that are online are looked
+ * at, in pieces. Loop thread.
  */
 #ifndef BROKER_FRONT_STUCK_H
 #define BROKER_FRONT_STUCK_H
@@ -16,7 +17,9 @@ struct stuck *stuck_new(const struct front *f, const struct group_progress *grou
 
 /* Once a second: begins a round when one is due. */
 void stuck_look(struct stuck *s);
-/* Pairs of group and queue that the last round has found. */
+/* Sets how many lite groups are stuck. broker/messaging/lite/lag.c finds them. */
+void stuck_note_lite_groups(struct stuck *s, uint32_t count);
+/* Pairs of group and queue that the last round has found, and those lite groups. */
 uint64_t stuck_count(const struct stuck *s);
 
 extern const struct module stuck_module;

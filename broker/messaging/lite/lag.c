@@ -3,10 +3,12 @@
 
 #include <sys/param.h>
 
+#include "broker/messaging/consume/stuck.h"
 #include "broker/messaging/lite/private.h"
 #include "broker/messaging/stats/flows.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/request/gate.h"
+#include "broker/state/migration/migration.h"
 #include "broker/storage/retention/reader_tracker.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -23,6 +25,8 @@ struct tally {
     uint64_t last_step;     /* It tells whether the current lite topic has been added. */
     uint64_t version;       /* The last entry that changed the group's progress. */
     uint64_t moved_ms;      /* When the group last made progress, was offline, or had nothing to take. */
+    uint64_t unfinished_ms; /* Since then the message that the place names has been unfinished, or 0. */
+    bool is_redelivered;    /* That message has been delivered more than once. */
 };
 
 /* It is sorted by topic uid and group once the groups are listed. */
@@ -84,6 +88,34 @@ static void keep_oldest(uint64_t *oldest_ms, uint64_t store_ms)
         *oldest_ms = store_ms;
 }
 
+static void name_subscriber(const struct lag_counter *c, struct lite_lag *lag)
+{
+    const struct light_group *g = light_group_find(c->f->state, lag->topic_uid, str_of(lag->group));
+    const struct lite_client *found = NULL;
+    uint32_t count = 0;
+    for (const struct lite_subscription *sub = lite_subscribers(c->f->state, light_name_of(c->queue)); sub;
+         sub = LIST_NEXT(sub, of_topic)) {
+        found = sub->client->group == g ? sub->client : found;
+        count += sub->client->group == g;
+    }
+    if (count != 1 || !str_copy(str_of(found->name), lag->client, sizeof lag->client))
+        lag->client[0] = '\0';
+}
+
+/* Keeps the lite topic whose next message has been unfinished for longest. */
+static void add_unfinished(const struct lag_counter *c, struct tally *tally, const struct light_progress *p)
+{
+    const struct lite_delivery *d = lite_delivery_at(p->lease, p->offset);
+    if (!d || (tally->unfinished_ms != 0 && lite_first_ms(d) >= tally->unfinished_ms))
+        return;
+    tally->unfinished_ms = lite_first_ms(d);
+    tally->is_redelivered = d->attempts > 1;
+    tally->lag.place.unfinished = 1;
+    tally->lag.place.unfinished_position =
+        state_client_position(c->f->state, light_row_at(c->queue, p->offset).position);
+    name_subscriber(c, &tally->lag);
+}
+
 static void add_queue(struct lag_counter *c, struct tally *tally)
 {
     c->steps++;
@@ -99,6 +131,7 @@ static void add_queue(struct lag_counter *c, struct tally *tally)
     bool is_leased = lite_blocked_until(&p, loop_now_ms(c->f->loop)) > 0;
     place->end += light_end(c->queue) - p.offset;
     keep_oldest(&place->oldest_ms, store_ms);
+    add_unfinished(c, tally, &p);
     if (!is_leased)
         keep_oldest(&tally->lag.ready_ms, store_ms);
     for (const struct lite_delivery *d; (d = lite_delivery_at(p.lease, p.offset)); p.offset++) {
@@ -212,6 +245,15 @@ static bool is_online(const struct front *f, const struct lite_lag *lag)
            ((g && g->clients) || clients_group(f->clients, CLIENT_CONSUMER, group));
 }
 
+/* A first delivery may have waited in its consumer's buffer, so its time begins when the one before it is finished. */
+static uint64_t unfinished_since(const struct tally *tally, const struct tally *before)
+{
+    if (tally->is_redelivered || !before || !before->lag.place.unfinished)
+        return tally->unfinished_ms;
+    bool is_same = before->lag.place.unfinished_position == tally->lag.place.unfinished_position;
+    return is_same ? before->unfinished_ms : clock_wall_ms();
+}
+
 static void finish_tally(const struct lag_counter *c, struct tally *tally)
 {
     struct lite_lag *lag = &tally->lag;
@@ -224,14 +266,23 @@ static void finish_tally(const struct lag_counter *c, struct tally *tally)
     /* Whether it moves is not known before the next round. */
     if (lag->place.end > 0 && is_online(c->f, lag))
         lag->place.still_ms = MAX(tally->moved_ms, tally->lag.ready_ms) + c->steps / STEPS_PER_MS;
+    if (lag->place.unfinished)
+        tally->unfinished_ms = unfinished_since(tally, before);
+    if (lag->place.unfinished && lag->place.still_ms > 0)
+        lag->place.still_ms = tally->unfinished_ms;
     if (!before || memcmp(&before->lag.place, &lag->place, sizeof lag->place) != 0)
         flows_touch(c->lite->flows, lag->topic_uid);
 }
 
 static void end_round(struct lag_counter *c)
 {
-    for (uint32_t i = 0; i < c->next.count; i++)
+    uint32_t stuck = 0;
+    for (uint32_t i = 0; i < c->next.count; i++) {
         finish_tally(c, &c->next.items[i]);
+        stuck += place_is_stuck(&c->next.items[i].lag.place, clock_wall_ms(),
+                                (uint64_t)c->f->settings->stuck_after_ms);
+    }
+    stuck_note_lite_groups(c->lite->stuck, stuck);
     for (uint32_t i = 0; i < c->last.count; i++)
         if (!find_tally(&c->next, c->last.items[i].lag.topic_uid, c->last.items[i].lag.group))
             flows_touch(c->lite->flows, c->last.items[i].lag.topic_uid);

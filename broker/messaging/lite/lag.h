@@ -8,6 +8,7 @@
 #ifndef BROKER_LITE_LAG_H
 #define BROKER_LITE_LAG_H
 
+#include "broker/pipeline/clients/client_id.h"
 #include "broker/pipeline/context/context.h"
 #include "broker/state/state.h"
 #include "common/protocol/changes.h"
@@ -17,8 +18,9 @@ struct lite;
 struct lite_lag {
     uint32_t topic_uid;
     char group[GROUP_NAME_MAX + 1];
-    uint64_t ready_ms;  /* The store time of the oldest message that can be delivered, or 0. */
-    struct place place; /* All its lite topics, as one queue from offset 0 on. */
+    char client[CLIENT_ID_MAX + 1]; /* The only subscriber of the unfinished message's lite topic, or "". */
+    uint64_t ready_ms;              /* The store time of the oldest message that can be delivered, or 0. */
+    struct place place;             /* All its lite topics, as one queue from offset 0 on. */
 };
 
 struct lag_counter *lag_counter_new(const struct front *f, struct lite *lite);

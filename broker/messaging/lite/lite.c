@@ -48,7 +48,7 @@ static void on_displaced(void *arg, const struct lite_client *c, struct str lite
 struct lite *lite_new(const struct front *f, struct flows *flows, struct hold *hold, struct pushes *pushes,
                       struct rewind *rewind, struct retention *retention,
                       const struct group_progress *group_progress, struct reader_tracker *reader_tracker,
-                      const struct pulling *pulling)
+                      const struct pulling *pulling, struct stuck *stuck)
 {
     struct lite *l = mem_new(1, sizeof *l);
     l->f = f;
@@ -60,6 +60,7 @@ struct lite *lite_new(const struct front *f, struct flows *flows, struct hold *h
     l->group_progress = group_progress;
     l->reader_tracker = reader_tracker;
     l->pulling = pulling;
+    l->stuck = stuck;
     l->readers = lite_readers_new(f, l);
     l->sweeper = sweeper_new(f, l, l->readers);
     l->lag_counter = lag_counter_new(f, l);

@@ -14,12 +14,13 @@ struct pushes;
 struct reader_tracker;
 struct retention;
 struct rewind;
+struct stuck;
 
 /* Starts to watch the state and to sweep it. */
 struct lite *lite_new(const struct front *f, struct flows *flows, struct hold *hold, struct pushes *pushes,
                       struct rewind *rewind, struct retention *retention,
                       const struct group_progress *group_progress, struct reader_tracker *reader_tracker,
-                      const struct pulling *pulling);
+                      const struct pulling *pulling, struct stuck *stuck);
 
 /* Serves a pop of the lite topics to which request->client_id has subscribed, as pop_start does for a topic. */
 void lite_pop_start(struct lite *lite, struct request *req, const struct pop_request *request);

@@ -17,6 +17,7 @@ struct lite {
     const struct group_progress *group_progress;
     struct reader_tracker *reader_tracker;
     const struct pulling *pulling;
+    struct stuck *stuck;
     struct readers *readers;
     struct sweeper *sweeper;
     struct lag_counter *lag_counter;

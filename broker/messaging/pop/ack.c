@@ -9,9 +9,11 @@
 #include <sys/param.h>
 
 #include "broker/messaging/consume/failures.h"
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/groups/policy.h"
 #include "broker/messaging/pop/dead_letter.h"
 #include "broker/messaging/pop/retries.h"
+#include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/state/migration/migration.h"
 #include "common/base/clock.h"
@@ -401,6 +403,11 @@ static void change_invisible(struct pops *pops, struct request *req, const struc
                                     .queue_id = queue.queue_id,
                                     .home_uid = queue.home_uid,
                                     .done = request->done};
+    if (lease->holder == 0) { /* An earlier leader has delivered it. */
+        char client[CLIENT_ID_MAX + 1];
+        clients_name(f->clients, change->request, client);
+        state_lease_note_holder(queue.leases, lease->offset, pop_progress_holder_id(client));
+    }
     if (request->keeps_handle) {
         change->renews_in = dispatcher_get(pops, message->group, queue.topic);
         change->renews_in->users++;

@@ -2,15 +2,12 @@
 #include "broker/messaging/pop/dead_letter.h"
 
 #include <stdio.h>
-#include <sys/param.h>
 
 #include "broker/messaging/consume/failures.h"
 #include "broker/messaging/consume/harvest.h"
+#include "broker/messaging/consume/letter_entry.h"
 #include "broker/messaging/consume/pop_progress.h"
-#include "broker/pipeline/creation/create.h"
-#include "broker/pipeline/message/retry.h"
 #include "broker/pipeline/request/gate.h"
-#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "proto/command.pb-c.h"
@@ -64,31 +61,14 @@ static void propose_copy(struct dead_letter *letter, const struct message *origi
 {
     struct dispatcher *d = letter->d;
     const struct front *f = d->pops->f;
-    char topic[TOPIC_NAME_MAX + 1];
-    uint8_t properties[MESSAGE_PROPERTIES_MAX];
-    snprintf(topic, sizeof topic, "%s%s", DLQ_PREFIX, d->group.p);
-    struct message m = *original;
-    m.topic = str_of(topic);
-    m.queue_id = 0;
-    m.reconsume_times =
-        (int32_t)MIN((int64_t)MAX(original->reconsume_times, 0) + letter->attempts, INT32_MAX);
-    m.sys_flag &= ~(MESSAGE_ONCE | MESSAGE_AGAIN); /* The copy has the original's id, and is no repetition. */
-    m.store_ms = clock_wall_ms();
-    m.store = f->store_host;
-    m.properties = retry_properties(&f->store_host, original, true, properties);
-    if (!m.properties.p) /* There is no room for its origin. */
-        m.properties = original->properties;
     Ledgermq__Command__LeaseDeadLetter command = LEDGERMQ__COMMAND__LEASE_DEAD_LETTER__INIT;
     command.group = d->names;
     command.topic_uid = d->topic_uid;
     command.queue_id = letter->end.queue_id;
     command.offset = letter->end.offset;
     command.pop_ms = letter->end.pop_ms;
-    steps_flush(d->pops->steps);            /* An ack that came in time must not be overtaken. */
-    front_want_dead_letter_topic(f, topic); /* Its entry is applied first. */
-    uint8_t *room;
-    struct buf *entry = propose_pack_carrying(f->proposals, &command.base, message_size(&m), &room);
-    message_encode(&m, room);
+    steps_flush(d->pops->steps); /* An ack that came in time must not be overtaken. */
+    struct buf *entry = letter_entry_pack(f, &command.base, d->group, original, letter->attempts);
     propose_buf(f->proposals, CMD_LEASE_DEAD_LETTER, entry, on_decided, letter);
 }
 

@@ -2,6 +2,7 @@
 #include "broker/messaging/pop/delivery.h"
 
 #include "broker/messaging/consume/failures.h"
+#include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/steps.h"
 #include "broker/messaging/pop/retries.h"
 #include "broker/messaging/stats/flows.h"
@@ -62,12 +63,17 @@ static void record(const struct round *r, const struct buf *body)
     metric_add(&f->counters->pull_bytes, body->len);
     flows_on_get(d->pops->flows, d->topic_uid, d->group, (struct amount){r->message_count, body->len, 1});
     uint64_t now_ms = clock_wall_ms();
+    uint32_t holder = pop_progress_holder_id(client);
+    const struct topic *t = dispatcher_topic(d);
     for (uint32_t i = 0; i < r->message_count; i++) /* They have left the CPU's cache during the commit. */
         __builtin_prefetch(r->messages[i].data);
     for (uint32_t i = 0, at = 0, count, bytes; i < r->message_count; i += count, at += bytes) {
         const struct round_message *m = &r->messages[i];
         struct group_queue queue = {d->group, d->topic_uid, m->queue_id};
         count = run_length(r, i, &bytes);
+        const struct lease_queue *leases = t ? state_lease_queue(f->state, d->group, t, m->queue_id) : NULL;
+        for (uint32_t k = 0; k < count; k++)
+            state_lease_note_holder(leases, m->offset + k, holder);
         pulls_on_pull(d->pops->pulls, queue, client, m->offset + count, loop_now_ms(f->loop));
         recent_on_pull(d->pops->recent, queue, client, m->offset, m->offset + count,
                        (struct str){(const char *)body->data + at, bytes}, now_ms);

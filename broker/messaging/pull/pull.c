@@ -357,6 +357,7 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .client = pending_client(p->request),
                                   .pull_bytes = p->held.bytes,
                                   .skips_acknowledged = p->skips_acknowledged,
+                                  .keeps_skipped = p->is_browsing,
                                   .shared_read = p->was_woken ? p->pulling->shared_read : NULL,
                                   .done = on_harvested,
                                   .arg = p};

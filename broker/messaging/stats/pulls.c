@@ -14,7 +14,7 @@
 
 struct row {
     char *client;
-    uint64_t offset, pulled_ms, moved_ms;
+    uint64_t offset, asked, pulled_ms, moved_ms;
     uint64_t news_ms; /* when a pull last counted as news */
     struct lag_trend trend;
     struct failure_series failures;
@@ -23,6 +23,7 @@ struct row {
     uint64_t expected;         /* See pulls_expect; valid while is_expected is set. */
     uint64_t awaited_until_ms; /* only in the row of queue 0 */
     bool is_expected;
+    uint32_t rewinds;
     uint32_t office; /* pulls.office at the last pull */
     TAILQ_ENTRY(row) by_use;
     UT_hash_handle hh;
@@ -93,7 +94,8 @@ struct last_pull pulls_last(const struct pulls *p, struct group_queue q)
     struct lag_trend trend = row && row->moved_ms >= p->begun_ms ? row->trend : (struct lag_trend){0};
     if (!row || row->office != p->office)
         return (struct last_pull){.moved_ms = moved_ms, .trend = trend};
-    return (struct last_pull){row->client, row->offset, row->pulled_ms, moved_ms, trend};
+    return (struct last_pull){row->client, row->offset, row->pulled_ms, moved_ms,
+                              trend,       row->asked,  row->rewinds};
 }
 
 /* This replica begins to lead. What it knows from an earlier term no longer counts. */
@@ -114,8 +116,9 @@ bool pulls_on_pull(struct pulls *p, struct group_queue q, const char *client, ui
         row->client = mem_copy(client, strlen(client));
         row->is_expected = false;
     }
+    row->rewinds = row->office == p->office ? row->rewinds + (offset < row->offset) : 0;
     row->office = p->office;
-    row->offset = offset;
+    row->offset = row->asked = offset;
     row->pulled_ms = now_ms;
     bool is_news = !same_client || !same_offset || now_ms - row->news_ms >= NEWS_EVERY_MS;
     if (is_news)
@@ -152,6 +155,7 @@ struct lag_trend *pulls_on_move(struct pulls *p, struct group_queue q, uint64_t 
     if (row->moved_ms < p->begun_ms)
         row->trend = (struct lag_trend){0};
     row->moved_ms = now_ms;
+    row->rewinds = 0;
     return &row->trend;
 }
 

@@ -36,6 +36,7 @@ static bool changes_messages_or_progress(int32_t code)
     case INVOKE_BROKER_TO_RESET_OFFSET:
     case CLONE_GROUP_OFFSET:
     case MOVE_OFFSETS:
+    case SKIP_MESSAGE:
     case DRAIN_CHANGE:
         return true;
     default:

@@ -87,6 +87,8 @@ enum cmd_kind {
     CMD_LOG_CARRY = 80,
     CMD_DISPOSITIONS_TRIM = 81,
     CMD_FILTER_USE = 82,
+    CMD_MESSAGE_SKIP = 83,
+    CMD_LITE_SKIP = 84,
     CMD_REDELIVERY = 85,
     CMD_LETTERS_SETTLE = 86,
     CMD_UNKNOWN, /* the first number that is free */

@@ -390,6 +390,18 @@ uint64_t state_lease_settled(const struct lease_queue *q, uint64_t from)
     return set->view.cursor - from - open;
 }
 
+static void count_unfinished(const struct lease_set *set, const struct lease *lease, uint64_t time_ms,
+                             struct lease_counts *counts)
+{
+    if (state_lease_previous_of_key(lease) || (lease->attempt == 0 && lease->visible_ms <= time_ms))
+        return;
+    uint64_t since_ms = lease->attempt > 1 ? lease->first_ms : MAX(lease->first_ms, set->view.lowest_ms);
+    if (!counts->unfinished || since_ms < counts->unfinished_ms) {
+        counts->unfinished = lease;
+        counts->unfinished_ms = since_ms;
+    }
+}
+
 struct lease_counts state_lease_counts(const struct lease_queue *q, uint64_t time_ms)
 {
     const struct lease_set *set = set_of(q);
@@ -401,8 +413,16 @@ struct lease_counts state_lease_counts(const struct lease_queue *q, uint64_t tim
         counts.in_flight += rec->lease.visible_ms > time_ms;
         counts.retried += rec->lease.attempt > 1;
         counts.max_attempt = MAX(counts.max_attempt, rec->lease.attempt);
+        count_unfinished(set, &rec->lease, time_ms, &counts);
     }
     return counts;
+}
+
+void state_lease_note_holder(const struct lease_queue *q, uint64_t offset, uint32_t holder)
+{
+    struct lease_rec *rec = lease_set_find(set_of(q), offset);
+    if (rec && rec->lease.holder == 0)
+        rec->lease.holder = holder;
 }
 
 uint32_t state_leases_deferred(const struct lease_queue *q, uint64_t *first)

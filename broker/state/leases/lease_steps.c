@@ -1,5 +1,5 @@
 /*
- * lease_steps.c - applies LEASE_STEPS and LEASE_DEAD_LETTER by the rules that leases.h states.
+ * lease_steps.c - applies LEASE_STEPS, LEASE_DEAD_LETTER and MESSAGE_SKIP by the rules that leases.h states.
  *
  * A step that does not have the outcome LEASE_DONE changes nothing, except that ACK and RELEASE handle each lease of
  * their run separately. The committed offsets follow once, at the end of each batch.
@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "broker/state/leases/lease_table.h"
+#include "broker/state/tables/skips.h"
 
 _Static_assert(LEASE_OUTCOMES == LEASE_STEPS_MAX, "each step has an outcome");
 
@@ -130,6 +131,14 @@ static enum lease_outcome check_take(const struct batch *b, const struct lease_q
     return LEASE_DONE;
 }
 
+/* An operator may have skipped a message since the leader read it. */
+static bool leases_skipped_message(const struct batch *b, const struct lease_step *step)
+{
+    const struct disposition_queue q = {b->group, &b->topic->t, step->queue_id};
+    return step->kind != LEASE_SKIP && state_disposition_count(b->s, &q, DISPOSITION_SKIPPED, step->offset,
+                                                               step->offset + step->count) > 0;
+}
+
 /* Applies TAKE, DEFER and SKIP. */
 static enum lease_outcome advance(struct batch *b, const struct lease_step *step)
 {
@@ -137,7 +146,7 @@ static enum lease_outcome advance(struct batch *b, const struct lease_step *step
     if (step->count == 0 || step->count > b->topic->queues[step->queue_id].max - step->offset ||
         (step->kind == LEASE_DEFER && !step->key && b->s->level < LEVEL_READERS))
         return LEASE_INVALID;
-    if (!find_cursor(b, step->queue_id, &cursor) || cursor != step->offset)
+    if (!find_cursor(b, step->queue_id, &cursor) || cursor != step->offset || leases_skipped_message(b, step))
         return LEASE_STALE;
     const struct lease_queue *view = (const struct lease_queue *)find_queue(b, step->queue_id);
     enum lease_outcome outcome = step->kind == LEASE_TAKE ? check_take(b, view, step) : LEASE_DONE;
@@ -214,6 +223,9 @@ static enum lease_outcome retake(struct batch *b, const struct lease_step *step)
         later->lease.visible_ms = 0;
     }
     rec->lease.attempt += rec->lease.attempt < UINT32_MAX;
+    rec->lease.holder = 0;
+    if (rec->lease.pop_ms == 0)
+        rec->lease.first_ms = b->s->leases.time_ms;
     lease_set_change_attempt(&q->set, rec, step->attempt_id);
     renew(b, q, rec, step);
     note_progress(b, q);
@@ -356,6 +368,65 @@ static void apply_dead_letter(struct state *s, const struct entry *e, const Prot
     s->leases.outcomes[0] = (uint8_t)outcome;
 }
 
+/* Makes the group's pulling consumer start again, but never goes back. */
+static void reset_for_skip(struct batch *b, const skip_command *skip)
+{
+    uint64_t offset = MAX(skip->resume_offset, offset_or_zero(b->s, b->topic, b->group, skip->queue_id));
+    offset_put(b->s, b->topic, b->group, skip->queue_id, offset,
+               (struct reset_mark){.entry = b->entry, .offset = offset});
+}
+
+/* Returns false if the entry was refused. After another reset, the messages before resume_offset may be unread. */
+static bool may_reset_for_skip(const struct batch *b, const skip_command *skip)
+{
+    const struct reset_mark *mark =
+        state_reset_mark(b->s, b->group, str_of(b->topic->t.name), skip->queue_id);
+    if (skip->resume_offset <= b->topic->queues[skip->queue_id].max && (!mark || mark->entry == skip->reset))
+        return true;
+    refuse(b->s, RC_ILLEGAL_OPERATION, "nothing was skipped: the group's offset has just been reset");
+    return false;
+}
+
+static void skip_in_queue(struct batch *b, const struct entry *e, const skip_command *skip,
+                          const struct disposition_queue *queue)
+{
+    struct lease_queue_rec *q = find_queue(b, skip->queue_id);
+    struct lease_rec *rec = q ? lease_set_find(&q->set, skip->offset) : NULL;
+    uint64_t cursor;
+    if (!find_cursor(b, skip->queue_id, &cursor) || (!rec && skip->offset < cursor)) {
+        skips_refuse_if_finished(b->s, queue, skip->offset);
+        return;
+    }
+    bool has_letter =
+        state_disposition_count(b->s, queue, DISPOSITION_SKIPPED, skip->offset, skip->offset + 1) > 0;
+    if ((skip->resets && !may_reset_for_skip(b, skip)) ||
+        (!has_letter && !skips_store_letter(b->s, e, queue, skip->offset)))
+        return;
+    if (skip->resets) {
+        reset_for_skip(b, skip);
+    } else if (q && skip->offset <= cursor) {
+        if (rec)
+            lease_table_end(b->s, q, rec);
+        else
+            q->set.view.cursor++;
+        note_progress(b, q);
+        finish_batch(b);
+    }
+}
+
+static void apply_skip(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+{
+    const skip_command *skip = (const skip_command *)msg;
+    struct disposition_queue queue;
+    if (!skips_find_queue(s, skip, &queue))
+        return;
+    struct batch b = begin_batch(s, e, skip->group, skip->topic_uid);
+    if (skip->retry)
+        skips_apply_to_retry(s, e, skip, &queue);
+    else
+        skip_in_queue(&b, e, skip, &queue);
+}
+
 const uint8_t *state_lease_outcomes(const struct state *s)
 {
     return s->leases.outcomes;
@@ -366,7 +437,8 @@ const struct table lease_queues_table = {
     .name = "POP cursors",
     /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_LEASE_STEPS, LEVEL_POP, COMMAND(lease_steps), false, apply_steps},
-                 {CMD_LEASE_DEAD_LETTER, LEVEL_POP, COMMAND(lease_dead_letter), true, apply_dead_letter}},
+                 {CMD_LEASE_DEAD_LETTER, LEVEL_POP, COMMAND(lease_dead_letter), true, apply_dead_letter},
+                 {CMD_MESSAGE_SKIP, LEVEL_OWED, COMMAND(message_skip), true, apply_skip}},
     .numbers = "42",
     .load = lease_table_load,
     .digest = lease_table_digest,

@@ -109,6 +109,7 @@ void lease_table_changed(struct state *s, struct lease_queue_rec *q)
 struct lease_rec *lease_table_add(struct state *s, struct lease_queue_rec *q, struct lease lease)
 {
     lease.offset = q->set.view.cursor++;
+    lease.first_ms = lease.pop_ms != 0 ? s->leases.time_ms : 0;
     if (lease.key != 0)
         orderly_note_use(s, &q->topic->t);
     set_fifo(q, lease.key != 0);
@@ -130,6 +131,8 @@ void lease_table_modify(struct lease_queue_rec *q, struct lease_rec *rec)
 
 void lease_table_end(struct state *s, struct lease_queue_rec *q, struct lease_rec *rec)
 {
+    if (rec == q->set.slots[q->set.first].rec)
+        q->set.view.lowest_ms = s->leases.time_ms;
     lease_table_modify(q, rec);
     lease_set_remove(&q->set, rec);
     s->leases.count--;
@@ -253,6 +256,7 @@ static int load_page(struct state *s, struct rd *key, struct rd *value)
         lease.pop_ms = rd_le64(value);
         lease.key = rd_le64(value);
         lease.attempt_id = rd_le64(value);
+        lease.first_ms = lease.pop_ms != 0 ? s->leases.time_ms : 0;
         if (place >= PAGE_OFFSETS || lease.offset >= q->set.view.cursor ||
             lease_set_from(&q->set, lease.offset))
             return ERR_DAMAGED;

@@ -34,6 +34,9 @@ struct lease {
     uint64_t key;        /* From lease_key; 0 if the message is not consumed in order. */
     uint64_t attempt_id; /* See attempt_id.h. A consumer's change clears it, as the response has arrived. */
     uint32_t attempt;    /* Deliveries so far; 0 while deferred. */
+    /* The last two serve only to report a stall. The checkpoint lacks them, so apply must not depend on them. */
+    uint32_t holder;   /* See state_lease_note_holder. It is 0 if this replica does not know the consumer. */
+    uint64_t first_ms; /* Lease time of the first delivery, or of the loaded checkpoint; 0 while deferred. */
 };
 
 /* One group's consumption of one queue. */
@@ -41,6 +44,7 @@ struct lease_queue {
     uint64_t cursor;     /* The first offset that was neither taken, deferred nor skipped. */
     uint64_t min_pop_ms; /* New pop times begin here, so handles from before a reset stay void. */
     uint64_t moved_ms;   /* Lease time of the last change by a step other than CHANGE and RELEASE. */
+    uint64_t lowest_ms;  /* Lease time at which the lowest lease last ended. The checkpoint lacks it. */
     uint32_t count;      /* Open leases, deferred ones included. */
 };
 
@@ -99,10 +103,17 @@ struct lease_counts {
     uint32_t in_flight;   /* Delivered and not expired. */
     uint32_t retried;     /* Delivered more than once, and still not acknowledged. */
     uint32_t max_attempt; /* The highest attempt of an open lease. */
+    /* The delivered message that has been unfinished for longest, or NULL, and the lease time since when. A first
+     * delivery may have waited in its consumer's buffer, so its time begins anew when the lowest lease ends. */
+    const struct lease *unfinished;
+    uint64_t unfinished_ms;
 };
 /* Counts the queue's leases at this lease time. It visits each of them, so it is meant for operators' requests. */
 struct lease_counts state_lease_counts(const struct lease_queue *q, uint64_t time_ms);
 
+/* Remembers, on this replica only, a nonzero number for the consumer that has the lease at this offset. It does nothing
+ * if there is no such lease, or its present delivery has one. */
+void state_lease_note_holder(const struct lease_queue *q, uint64_t offset, uint32_t holder);
 /* Returns the number of deferred leases, and sets *first to the first that waits behind no other of its key. Returns 0
  * if there is no such lease. It visits each lease, too. */
 uint32_t state_leases_deferred(const struct lease_queue *q, uint64_t *first);

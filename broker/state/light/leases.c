@@ -3,6 +3,7 @@
  *
  *   LITE_POP       leases the next messages of some lite topics, which the leader has found to be visible
  *   LITE_ACK       acknowledges one message, perhaps with its dead letter, or changes its invisible time
+ *   LITE_SKIP      makes a delivered message, or the next one, a dead letter for an operator
  *   LIGHT_OFFSET   sets an offset, or resets all lite topics of a parent
  *
  * Apply does not know when an invisible time ends. The leader decides that, and names the version of the progress that
@@ -13,6 +14,7 @@
 
 #include "broker/state/base/attempt_id.h"
 #include "broker/state/light/private.h"
+#include "broker/state/tables/skips.h"
 
 typedef Ledgermq__Command__LitePop pop_command;
 typedef Ledgermq__Command__LiteTake take_command;
@@ -59,12 +61,14 @@ static struct lite_lease *renewed_lease(const struct light_progress *p, uint32_t
         bool is_free = d->suspended || (repeats && d->unanswered);
         if (i < count && !d->acked)
             *d = (struct lite_delivery){.pop_ms = pop_ms,
+                                        .first_ms = before ? lite_first_ms(before) : pop_ms,
                                         .invisible_ms = pop->invisible_ms,
                                         .attempts = d->attempts + (is_free ? 0 : 1),
                                         .unanswered = attempt_id != 0};
         else if (was_lost && d->unanswered &&
                  !d->acked) /* The new handle ends the renewals of the lost one. */
-            *d = (struct lite_delivery){.pop_ms = pop_ms, .attempts = d->attempts, .suspended = is_free};
+            *d = (struct lite_delivery){
+                .pop_ms = pop_ms, .first_ms = d->first_ms, .attempts = d->attempts, .suspended = is_free};
         else
             d->unanswered = false;
         d->is_left_behind = i >= count;
@@ -90,6 +94,7 @@ void lite_apply_pop(struct state *s, const struct entry *e, const ProtobufCMessa
 
 static void change(const struct state *s, struct lite_delivery *d, const ack_command *ack)
 {
+    d->first_ms = lite_first_ms(d);
     if (ack->action == LITE_CHANGE) {
         d->pop_ms = MAX(s->clock_ms, d->pop_ms + 1);
         d->unanswered = false;
@@ -97,6 +102,14 @@ static void change(const struct state *s, struct lite_delivery *d, const ack_com
     d->invisible_ms = ack->invisible_ms;
     d->local_end_ms = 0;
     d->suspended = d->suspended || ack->suspends;
+}
+
+/* Stores the group's progress after a change of its lease. The lease ends with its last open message. */
+static void save_progress(struct state *s, const struct entry *e, struct light_queue *q,
+                          const struct light_group *g)
+{
+    struct light_progress p = light_progress(s, q, str_of(g->name));
+    (void)cursor_put(s, e, q, g, p.offset, lite_delivery_at(p.lease, p.offset) ? p.lease : NULL);
 }
 
 void lite_apply_ack(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
@@ -122,9 +135,34 @@ void lite_apply_ack(struct state *s, const struct entry *e, const ProtobufCMessa
         d->acked = true;
     else
         change(s, d, ack);
-    p = light_progress(s, q, str_of(ack->group));
-    (void)cursor_put(s, e, q, light_group_find(s, ack->topic_uid, str_of(ack->group)), p.offset,
-                     lite_delivery_at(p.lease, p.offset) ? p.lease : NULL);
+    save_progress(s, e, q, light_group_find(s, ack->topic_uid, str_of(ack->group)));
+}
+
+void lite_apply_skip(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
+{
+    const skip_command *skip = (const skip_command *)msg;
+    struct disposition_queue parent;
+    const struct light_group *g =
+        skips_find_queue(s, skip, &parent) ? light_group_get(s, e, skip->topic_uid, parent.group) : NULL;
+    if (!g)
+        return;
+    struct light_queue *q = light_find(s, (struct light_name){skip->topic_uid, str_of(skip->lite_topic)});
+    struct light_progress p = light_progress(s, q, parent.group);
+    struct lite_delivery *d = lite_delivery_at(p.lease, skip->lite_offset);
+    if (skip->lite_offset < p.offset || skip->lite_offset >= light_end(q) ||
+        (d ? d->acked : skip->lite_offset != p.offset)) {
+        skips_refuse_if_finished(s, &parent, skip->offset);
+        return;
+    }
+    /* A cursor that exists can be moved without fail, so no letter is stored for a message that stays. */
+    if (!cursor_put(s, e, q, g, p.offset, p.lease) || !skips_store_letter(s, e, &parent, skip->offset))
+        return;
+    if (d) {
+        d->acked = true;
+        save_progress(s, e, q, g);
+    } else {
+        (void)cursor_put(s, e, q, g, p.offset + 1, NULL);
+    }
 }
 
 void light_apply_offset(struct state *s, const struct entry *e, const ProtobufCMessage *msg)

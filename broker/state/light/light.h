@@ -110,6 +110,7 @@ struct lite_delivery {
     uint64_t pop_ms; /* It differs for each delivery, and is part of the receipt handle. */
     /* The end of invisible_ms by this replica's monotonic clock, or 0. It is not replicated: see lite_blocked_until. */
     uint64_t local_end_ms;
+    uint64_t first_ms; /* The first pop time, or 0 after a restart. Apply must not depend on it. */
     uint32_t invisible_ms, attempts;
     bool acked;
     bool suspended;  /* The next delivery does not count as an attempt. */
@@ -118,6 +119,12 @@ struct lite_delivery {
      * it, before a proposal. After a restart it is also set if the earlier message has only been changed. */
     bool is_left_behind;
 };
+
+/* Returns the wall time of the earliest delivery that this replica knows. */
+static inline uint64_t lite_first_ms(const struct lite_delivery *d)
+{
+    return d->first_ms != 0 ? d->first_ms : d->pop_ms;
+}
 
 /* The messages from offset `first` on that a group has been given; at most LITE_POP_MAX. */
 struct lite_lease {

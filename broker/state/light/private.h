@@ -86,9 +86,10 @@ void queues_insert(struct state *s, struct light_queue *q);
 /* Removes the queue with its cursors, in memory and in the checkpoint. */
 void queues_remove(struct state *s, struct light_queue *q);
 
-/* ---- leases.c ---- The commands LITE_POP, LITE_ACK and LIGHT_OFFSET. */
+/* ---- leases.c ---- The commands LITE_POP, LITE_ACK, LITE_SKIP and LIGHT_OFFSET. */
 void lite_apply_pop(struct state *s, const struct entry *e, const ProtobufCMessage *msg);
 void lite_apply_ack(struct state *s, const struct entry *e, const ProtobufCMessage *msg);
+void lite_apply_skip(struct state *s, const struct entry *e, const ProtobufCMessage *msg);
 void light_apply_offset(struct state *s, const struct entry *e, const ProtobufCMessage *msg);
 
 #endif

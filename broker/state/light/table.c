@@ -118,6 +118,7 @@ const struct table light_table = {
     /* NOLINTNEXTLINE(bugprone-invalid-enum-default-initialization): kind 0 marks an unused row. */
     .commands = {{CMD_LITE_POP, LEVEL_POP, COMMAND(lite_pop), false, lite_apply_pop},
                  {CMD_LITE_ACK, LEVEL_POP, COMMAND(lite_ack), true, lite_apply_ack},
+                 {CMD_LITE_SKIP, LEVEL_OWED, COMMAND(message_skip), true, lite_apply_skip},
                  {CMD_LIGHT_OFFSET, LEVEL_POP, COMMAND(light_offset), false, light_apply_offset},
                  {CMD_LIGHT_SWEEP, LEVEL_POP, COMMAND(light_sweep), false, apply_sweep}},
     .dispatch = light_dispatch,

@@ -9,7 +9,7 @@ import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import mqadmin
-from brokers import HEARTBEAT, OFFSET_PUT, SEND, STEADY, Replica, messages, run, until
+from brokers import HEARTBEAT, SEND, STEADY, Replica, messages, run, until
 from console import Console
 from mqadmin import admin, value
 
@@ -78,7 +78,8 @@ def test_operators_see_a_pop_group(root):
         client.call(ACK, receipts[offset])
     client.call(CHANGE_INVISIBLE, receipts[0] | {"invisibleTime": 1})
     until(lambda: fate(ids[0]) == ("leaseExpired", 1), "the first lease expires")
-    assert list(pop(client, 1)) == [0]
+    retaken = pop(client, 1)
+    assert list(retaken) == [0]
 
     # Offsets 0 and 4 are in flight, 1 to 3 are acknowledged, and nobody asks for 5.
     assert [fate(ids[i]) for i in (0, 2, 4, 5)] == [("leased", 2), ("acknowledged", 1), ("leased", 1), ("behind", 0)]
@@ -95,16 +96,12 @@ def test_operators_see_a_pop_group(root):
     assert [place[key] for key in ("diff", "inFlight", "ready", "pop", "maxAttempt")] == [3, 2, 1, True, 2], place
     assert unconsumed(born_ms) == 3
 
-    until(lambda: diagnosis() == ("stuck", "notReceived", 3), "a message that nobody receives makes the queue stuck")
+    until(lambda: diagnosis() == ("stuck", "messageHangs", 3), "an unfinished message makes the queue stuck")
+    client.call(ACK, retaken[0])
+    client.call(ACK, receipts[4])
+    until(lambda: diagnosis() == ("stuck", "notReceived", 1), "so does a message that nobody receives")
     client.call(ACK, pop(client, 1)[5])
-    # Once another group is stuck on the same queue, enough time has passed for g, whose offset also stands still.
-    other = {"groupName": "witness", "subscriptionDataSet": [{"topic": "T", "subString": "*"}]}
-    witness = replica.client()
-    witness.call(HEARTBEAT, body=json.dumps({"clientID": "w", "consumerDataSet": [other]}).encode())
-    witness.call(OFFSET_PUT, QUEUE | {"consumerGroup": "witness", "commitOffset": 0})
-    until(lambda: value("backlog", "-g", "witness", "-t", "T")[0]["state"] == "stuck", "the other group is stuck")
-    state, _, lag = diagnosis()
-    assert (state, lag) == ("fine", 2)
+    assert diagnosis() == ("fine", "none", 0)
 
 
 def test_grpc_clients_are_told_apart(root):

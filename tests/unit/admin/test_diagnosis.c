@@ -74,6 +74,18 @@ START_TEST(only_a_lag_that_never_falls_grows)
 }
 END_TEST
 
+/* The group was idle for an hour. Then it gets a backlog, and commits 8 messages a second. */
+START_TEST(a_new_backlog_has_its_pace_within_seconds)
+{
+    struct lag_trend t = {0};
+    lag_trend_note(&t, 0, 0, NOW - 3600000, 600000);
+    for (uint64_t s = 0; s <= 200; s += 5) {
+        lag_trend_note(&t, 1 + 8 * s, 3000, NOW + 1000 * s, 600000);
+        ck_assert(s == 0 || t.pace == 8000);
+    }
+}
+END_TEST
+
 START_TEST(a_lull_does_not_end_the_growth)
 {
     static const struct {
@@ -184,6 +196,22 @@ static const struct {
     {{.known = 1, .end = 5, .offset = 5}, .members = 1, .state = "fine", "none", ""},
     {{MOVING}, true, .members = 1, .in_rate = 1000, .out_rate = 2000, "fine", "catchingUp", ""},
     {{MOVING}, true, .members = 1, .in_rate = 1000, .out_rate = 1000, "fine", "none", ""},
+    /* What a group with a backlog fetches says nothing. It finishes 8 messages a second, and a burst is over. */
+    {{MOVING, .pace = 2000},
+     true,
+     .members = 1,
+     .in_rate = 50000,
+     .out_rate = 50000,
+     "fine",
+     "catchingUp",
+     ""},
+    {{MOVING, .pace = 2000, .growing_ms = NOW},
+     true,
+     .members = 1,
+     .in_rate = 50000,
+     "fine",
+     "fallingBehind",
+     ""},
     /* Too slow: more clients help only up to the number of queues. */
     {{MOVING, .growing_ms = LONG_AGO},
      true,
@@ -203,7 +231,7 @@ static const struct {
      .state = "tooSlow",
      "fewQueues",
      "usePop relayTopic widenTopic skipBacklog"},
-    /* A POP group is not limited by its queues, and no single message holds it up. */
+    /* A POP group is not limited by its queues. */
     {{MOVING, .growing_ms = LONG_AGO, .pop = 1},
      true,
      .members = 5,
@@ -220,7 +248,12 @@ static const struct {
      .members = 1,
      .state = "stuck",
      "leasesFull",
-     "showStack restartClient"},
+     "showStack restartClient skipMessage"},
+    {{WAITING, .still_ms = LONG_AGO, .unfinished = 1, .pop = 1},
+     .members = 1,
+     .state = "stuck",
+     "messageHangs",
+     "showStack restartClient skipMessage"},
     {{WAITING, .failing_ms = LONG_AGO, .failures = 3, .pop = 1},
      .members = 1,
      .state = "stuck",
@@ -291,6 +324,8 @@ START_TEST(each_state_has_its_cause_and_cures)
     ck_assert_str_eq(summary_state(&s), cases[_i].state);
     ck_assert_str_eq(advice.cause, cases[_i].cause);
     ck_assert_str_eq(cures, cases[_i].cures);
+    if (cases[_i].place.pace > 0)
+        ck_assert_double_eq(s.out_rate, 8);
 }
 END_TEST
 
@@ -301,6 +336,7 @@ int main(void)
     tcase_add_loop_test(t, each_state_begins_at_its_limit, 0, sizeof places / sizeof places[0]);
     tcase_add_test(t, uneven_is_more_than_half_of_a_real_backlog);
     tcase_add_test(t, only_a_lag_that_never_falls_grows);
+    tcase_add_test(t, a_new_backlog_has_its_pace_within_seconds);
     tcase_add_test(t, a_lull_does_not_end_the_growth);
     tcase_add_test(t, broker_groups_add_up_and_a_silent_one_is_not_zero);
     tcase_add_test(t, row_by_row_a_queue_is_stuck_once_it_was_seen_standing);

@@ -2,12 +2,14 @@
 #include "tools/mqadmin/topics/backlog.h"
 
 #include "admin/consumers.h"
+#include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
 #include "admin/operations.h"
 #include "admin/stats/summary.h"
 #include "client/message/wire.h"
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
+#include "common/protocol/lite.h"
 #include "tools/mqadmin/cli/ask.h"
 #include "tools/mqadmin/cli/report.h"
 #include "tools/mqadmin/cli/unknown_names.h"
@@ -40,13 +42,15 @@ static const struct column columns[] = {{"#Group", "group", -24},
                                         {NULL, "help", 0},
                                         {NULL, "kept", 0},
                                         {NULL, "members", 0},
+                                        {NULL, "shardingKey", 0},
+                                        {NULL, "deadLettersWaiting", 0},
                                         {0}};
 
 /* ---- the oldest message that waits ---- */
 
 struct oldest {
-    struct answer answer; /* holds the bytes of id and keys */
-    struct str id, keys;  /* empty: not known */
+    struct answer answer;              /* holds the bytes of id and keys */
+    struct str id, keys, sharding_key; /* empty: not known */
     char offset_id[OFFSET_ID_MAX + 1];
     bool asked;
     struct json_doc *members; /* It is the group's ConsumerConnection if they differ, or NULL. */
@@ -55,14 +59,35 @@ struct oldest {
 /* Returns the offset of the message that a row is about. */
 static uint64_t offset_of_oldest(const struct place *p)
 {
-    return p->kept > 0 ? p->kept_offset : p->offset > p->begin ? p->offset : p->begin;
+    return p->kept > 0 && !p->unfinished ? p->kept_offset : place_stalled_offset(p);
 }
 
 static bool has_oldest(const struct summary *s)
 {
     struct place p = summary_bookmark(s).place;
     return lag_is_fault(s->verdict.state) && s->verdict.state != LAG_LOST && place_lag(&p) + p.kept > 0 &&
-           p.pop != PLACE_POP_LITE;
+           (p.pop != PLACE_POP_LITE || p.unfinished);
+}
+
+static void name_oldest(const struct stored *m, struct oldest *out)
+{
+    out->id = stored_id(m, out->offset_id);
+    out->keys = message_property(m->properties, "KEYS");
+    out->sharding_key = message_property(m->properties, PROP_LITE_TOPIC);
+    if (out->sharding_key.len == 0)
+        out->sharding_key = message_property(m->properties, PROP_SHARDING_KEY);
+}
+
+static bool find_lite_message(struct admin *a, const struct route_broker *b, uint64_t position,
+                              struct oldest *out)
+{
+    struct stored m;
+    struct err err;
+    out->asked = true;
+    int rc = find_at(a->site, b, position, &out->answer, &m, &err);
+    if (rc == 0)
+        name_oldest(&m, out);
+    return rc == 0 || rc == ERR_NOT_FOUND;
 }
 
 /* False: the broker group does not answer. If the message was deleted meanwhile: true, and id and keys stay empty. */
@@ -70,6 +95,8 @@ static bool find_oldest(struct admin *a, const struct summary *s, const struct r
                         struct oldest *out)
 {
     struct place p = summary_bookmark(s).place;
+    if (p.pop == PLACE_POP_LITE)
+        return find_lite_message(a, b, p.unfinished_position, out);
     struct remoting_out q;
     wire_pull(&q, &(struct pull_fields){TOOLS_GROUP, s->worst->topic->name, "*", .queue_id = s->worst_queue,
                                         .offset = (int64_t)offset_of_oldest(&p), .max = 1});
@@ -83,10 +110,8 @@ static bool find_oldest(struct admin *a, const struct summary *s, const struct r
         out->members = NULL;
     struct rd left = rd_of(answer_body(&out->answer).p, answer_body(&out->answer).len);
     struct stored m;
-    if (stored_next(&left, &m, &err) != 0)
-        return true;
-    out->id = stored_id(&m, out->offset_id);
-    out->keys = message_property(m.properties, "KEYS");
+    if (stored_next(&left, &m, &err) == 0)
+        name_oldest(&m, out);
     return true;
 }
 
@@ -182,9 +207,11 @@ static void report_reading(struct admin *a, const struct summary *s, const struc
     report_str(a, oldest->id);
     report_str(a, oldest->keys);
     report_cures(a, &advice);
-    cures_report(a, s, b);
+    cures_report(a, s, b, oldest->id);
     report_i64(a, (int64_t)s->kept);
     report_subscriptions(a, oldest);
+    report_str(a, oldest->sharding_key);
+    report_i64(a, (int64_t)s->dead_letters);
 }
 
 static void note_evidence(struct admin *a, const struct summary *s, const struct oldest *oldest)
@@ -196,14 +223,24 @@ static void note_evidence(struct admin *a, const struct summary *s, const struct
                     s->kept == 1 ? "message waits" : "messages wait");
     if (!bookmark.place.known)
         return;
-    if (bookmark.place.pop == PLACE_POP_LITE) {
+    bool is_lite = bookmark.place.pop == PLACE_POP_LITE;
+    if (is_lite)
         report_note(a, "    getLiteGroupInfo names the lite topics that lag most\n");
+    if (is_lite && !bookmark.place.unfinished)
         return;
-    }
-    uint64_t offset = bookmark.place.kept > 0 ? bookmark.place.kept_offset : bookmark.place.offset;
-    report_note(a, "    at offset %llu of queue %u", (unsigned long long)offset, s->worst_queue);
+    if (is_lite)
+        report_note(a, "    in a lite topic");
+    else
+        report_note(a, "    at offset %llu of queue %u",
+                    (unsigned long long)(s->verdict.state == LAG_LOST ? bookmark.place.offset
+                                                                      : offset_of_oldest(&bookmark.place)),
+                    s->worst_queue);
     report_note_str(a, " on ", str_of(s->worst_share->source->name));
-    report_note_str(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
+    if (bookmark.place.unfinished && s->verdict.state == LAG_STUCK)
+        report_note_str(a, ", unfinished by ",
+                        str_of(bookmark.client ? bookmark.client : "an unknown client"));
+    else
+        report_note_str(a, ", last pulled by ", str_of(bookmark.client ? bookmark.client : "nobody"));
     if (bookmark.place.failures > 0)
         report_note(a, "\n    %llu deliveries have failed inside the broker",
                     (unsigned long long)bookmark.place.failures);
@@ -215,6 +252,8 @@ static void note_evidence(struct admin *a, const struct summary *s, const struct
         report_note(a, "\n    oldest message not read; ask for this row alone with -g and -t");
     if (oldest->keys.len > 0)
         report_note_str(a, ", keys ", oldest->keys);
+    if (oldest->sharding_key.len > 0)
+        report_note_str(a, is_lite ? ", lite topic " : ", FIFO key ", oldest->sharding_key);
     report_note(a, "\n");
 }
 
@@ -231,10 +270,12 @@ static void report_rows(struct admin *a, const struct route *cluster, const stru
         if (lookups_left > 0 && has_oldest(s))
             lookups_left = find_oldest(a, s, b, &oldest) ? lookups_left - 1 : 0;
         report_reading(a, s, b, &oldest);
-        if (lag_is_fault(s->verdict.state)) {
+        if (s->dead_letters > 0)
+            report_note(a, "    %llu dead %s\n", (unsigned long long)s->dead_letters,
+                        s->dead_letters == 1 ? "letter of the group waits" : "letters of the group wait");
+        if (lag_is_fault(s->verdict.state))
             note_evidence(a, s, &oldest);
-            cures_note(a, s, b);
-        }
+        cures_note(a, s, b, oldest.id);
         answer_release(&oldest.answer);
         json_free(oldest.members);
     }
@@ -256,6 +297,7 @@ static void report_census(struct admin *a, const struct route *cluster, const st
     for (const struct reading *r = c->readings; r; r = r->hh.next) {
         bool is_meant = admin_allows(a, 'g', r->group->name) && admin_allows(a, 't', r->topic->name);
         rows[count] = summary_of_reading(r);
+        rows[count].dead_letters = summary_dead_letters(c, r->group);
         count += is_meant && summary_is_shown(&rows[count]);
         matches += is_meant;
     }

@@ -129,25 +129,16 @@ static const struct admin_verb consumer_status_verb = {
 
 #define MESSAGE_ID_SIZE 256u
 
-/* The id that the sender gave the message, or else the broker's; "" when it cannot be read. */
-static void find_id(struct admin *a, const struct route_broker *b, int64_t position, char id[MESSAGE_ID_SIZE])
-{
-    struct answer answer;
-    struct stored m;
-    struct err err;
-    id[0] = '\0';
-    if (position <= 0 || find_at(a->site, b, (uint64_t)position, &answer, &m, &err) != 0)
-        return;
-    if (!str_copy(message_property(m.properties, PROP_UNIQ_KEY), id, MESSAGE_ID_SIZE) || !id[0])
-        offset_id_format(m.store_ip, m.store_ip_len, m.store_port, (uint64_t)position, id);
-    answer_release(&answer);
-}
-
 static void report_stuck(struct admin *a, const struct route_broker *b, const char *group,
                          const struct lag_row *r, const struct json_doc *info)
 {
-    char id[MESSAGE_ID_SIZE], threads[512];
-    find_id(a, b, r->stuck_position, id);
+    char id[MESSAGE_ID_SIZE] = "", threads[512];
+    struct answer answer = {0};
+    struct stored m = {0};
+    if (r->stuck_position > 0 &&
+        find_at(a->site, b, (uint64_t)r->stuck_position, &answer, &m, &(struct err){0}) == 0 &&
+        (!str_copy(message_property(m.properties, PROP_UNIQ_KEY), id, sizeof id) || !id[0]))
+        offset_id_format(m.store_ip, m.store_ip_len, m.store_port, (uint64_t)r->stuck_position, id);
     lags_busy_threads(json_get_str(json_root(info), "jstack"), group, id, threads, sizeof threads);
     report_text(a, group);
     report_text(a, r->queue.topic);
@@ -159,6 +150,11 @@ static void report_stuck(struct admin *a, const struct route_broker *b, const ch
     report_text(a, r->client);
     report_text(a, id);
     report_text(a, threads);
+    struct str properties = id[0] ? m.properties : STR("");
+    report_str(a, message_property(properties, "KEYS"));
+    report_str(a, message_property(properties, PROP_SHARDING_KEY));
+    report_known(a, r->stuck_offset >= 0, r->stuck_offset);
+    answer_release(&answer);
 }
 
 static int show_stuck_group(struct admin *a, const struct route_broker *b, const char *group, struct err *err)
@@ -185,6 +181,8 @@ static int show_stuck_group(struct admin *a, const struct route_broker *b, const
         }
         report_stuck(a, b, group, r, info);
     }
+    if (l.count > 0 && !a->json)
+        report_notice("mqadmin group lag shows the remedies, such as group skip %s --id MESSAGE", group);
     json_free(info);
     free(l.rows);
     return rc;
@@ -216,7 +214,10 @@ static int stuck_queues(struct admin *a, struct err *err)
                                             {"#Seconds", "seconds", -8},
                                             {"#Client", "clientId", -32},
                                             {"#Message", "msgId", -32},
-                                            {"#Thread", "thread", 0},
+                                            {"#Thread", "thread", -16},
+                                            {"#Keys", "keys", 0},
+                                            {NULL, "shardingKey", 0},
+                                            {NULL, "offset", 0},
                                             {0}};
     struct route *r;
     int rc = admin_cluster_named(a, admin_value(a, 'c'), &r, err);

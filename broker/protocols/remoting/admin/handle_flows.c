@@ -15,6 +15,7 @@
 #include "broker/pipeline/responses/answer.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/archive/archive.h"
+#include "broker/state/tables/redeliveries.h"
 #include "broker/storage/retention/agreement.h"
 #include "broker/storage/retention/retention.h"
 #include "common/base/clock.h"
@@ -250,7 +251,7 @@ static bool next_lite_group(struct answer *a)
         return p->bytes_max > a->w.out->b->len || end_page(p, true);
     }
     write_reader(p, t, str_of(lag->group));
-    change_write(a->w.out, &(struct change){CHANGE_PLACE, .place = lag->place});
+    change_write(a->w.out, &(struct change){CHANGE_PLACE, str_of(lag->client), .place = lag->place});
     for (uint32_t id = 1; id < t->queue_count; id++)
         change_write(
             a->w.out,
@@ -284,6 +285,7 @@ static bool write_queues(struct answer *a)
             a->next = next_reader;
             break;
         }
+        c.queue.waiting = state_letters_waiting(a->f->state, state_topic(a->f->state, topic), p->queue_id);
         if (c.queue.max == 0)
             continue;
         c.queue.newest_ms = state_store_time(a->f->state, topic, p->queue_id, c.queue.max - 1);

@@ -6,6 +6,8 @@
  * and answers with the offsets before and after. It has a code of its own because RocketMQ would take a 222 with an
  * unknown field "dryRun" for a real one.
  */
+#include <sys/param.h>
+
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/consume/gather.h"
 #include "broker/messaging/consume/reset.h"
@@ -13,6 +15,8 @@
 #include "broker/messaging/consume/retired.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/protocols/remoting/handlers.h"
+#include "broker/state/leases/leases.h"
+#include "broker/state/tables/dispositions.h"
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/queue_key.h"
@@ -197,6 +201,23 @@ static void start(const struct admin_handlers *handlers, struct request *req, st
     }
 }
 
+/* A reset ends the queue's leases, so the finished messages above the old offset are passed or come again. */
+static void put_finished(const struct reset *r, const struct reset_queue *q, struct jw *w)
+{
+    const struct state *state = r->f->state;
+    const struct topic *t = state_topic_by_uid(state, q->topic_uid);
+    const struct lease_queue *leases = t ? state_lease_queue(state, str_of(r->group), t, q->queue_id) : NULL;
+    if (!leases || q->before < 0 || q->after < 0)
+        return;
+    uint64_t before = MAX((uint64_t)q->before, q->min), after = MAX((uint64_t)q->after, before);
+    uint64_t above = state_lease_settled(leases, after);
+    uint64_t stay_skipped =
+        state_disposition_count(state, &(struct disposition_queue){str_of(r->group), t, q->queue_id},
+                                DISPOSITION_SKIPPED, after, MAX(after, leases->cursor));
+    jw_put_u64(w, "finishedPassed", state_lease_settled(leases, before) - above);
+    jw_put_u64(w, "finishedRepeated", above - MIN(above, stay_skipped));
+}
+
 static void write_plan(const struct reset *r, struct jw *w)
 {
     jw_object(w);
@@ -212,6 +233,8 @@ static void write_plan(const struct reset *r, struct jw *w)
         jw_put_i64(w, "after", q->after);
         jw_put_i64(w, "minOffset", (int64_t)q->min);
         jw_put_i64(w, "maxOffset", (int64_t)q->max);
+        if (r->dry_run)
+            put_finished(r, q, w);
         jw_end_object(w);
     }
     jw_end_array(w);

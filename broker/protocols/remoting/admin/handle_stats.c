@@ -354,6 +354,7 @@ static void write_lag(const struct front *f, struct jw *w, const struct lag *lag
     if (lag_is_stuck(f, lag)) {
         put_age(w, "stuckMillis", p->still_ms);
         jw_put_u64(w, "stuckPosition", lag->position);
+        jw_put_u64(w, "stuckOffset", place_stalled_offset(p));
     }
     jw_end_object(w);
 }

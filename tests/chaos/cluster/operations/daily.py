@@ -1,6 +1,7 @@
 """The subcommands of the form NOUN ACTION NAME. They must have the effects of the older ones, and no others."""
 
 from model.commands import check_consent
+from model.messages import Asked
 from model.state import READ
 
 from . import access, consumer_groups, topics
@@ -68,6 +69,16 @@ class GroupDelete(consumer_groups.DeleteConsumer):
 class GroupReset(consumer_groups.Rewind):
     command = "mqadmin groupReset {consumer} --topic {topic} --to beginning"
     consent = "--discard"
+
+
+class GroupSkip(consumer_groups.RewindQueue):
+    """It is refused unless the consumer is still at the start of the queue, or has been sent back there."""
+
+    command, consent = "mqadmin groupSkip puller --topic {topic} --broker {group} --queue 0 --offset 0", ""
+
+    def account(self, run, result):
+        queue = (self.group, 0) if self.topic in run.state.ordinary_topics() else None
+        run.ledger.exempt("puller", Asked.SKIPPED, self.topic, queue)
 
 
 class UserCreate(access.CreateUser):

@@ -187,20 +187,63 @@ START_TEST(a_pop_group_is_counted_by_its_leases)
 }
 END_TEST
 
-START_TEST(a_pop_group_stands_still_only_while_it_could_take_a_message)
+START_TEST(a_pop_group_without_leases_stands_still_while_it_could_take_a_message)
 {
     heartbeat("c", "g", POPS, "T", "*");
-    skip_ms(SECOND_MS);
-    uint64_t pop_ms = pop_messages(0, 9);
-    skip_ms(2 * SECOND_MS);
-    ck_assert_uint_le(place().still_ms - pop_ms, SECOND_MS); /* The next sample has noted the progress. */
-    pop_messages(0, 1);
-    ck_assert_uint_le(place().still_ms - (pop_ms + MINUTE_MS), 10);
+    uint64_t pop_ms = pop_messages(0, 10);
+    for (uint64_t offset = 0; offset < 10; offset++)
+        ack_message(0, offset, pop_ms);
     skip_ms(20 * SECOND_MS);
     store_messages("T", 0, 1, "");
     uint64_t stored_ms = clock_wall_ms();
     pass_ms(21 * SECOND_MS);
-    ck_assert_uint_eq(place().still_ms, stored_ms);
+    ck_assert(place().still_ms == stored_ms && !place().unfinished);
+}
+END_TEST
+
+/* Offset 1 is delivered again and again, while the group acknowledges the other messages. */
+START_TEST(an_unfinished_message_keeps_the_date_of_its_first_delivery)
+{
+    heartbeat("c", "g", POPS, "T", "*");
+    uint64_t first_ms = clock_wall_ms();
+    ack_message(0, 0, pop_messages(0, 2));
+    for (uint64_t offset = 2; offset < 5; offset++) {
+        skip_ms(61 * SECOND_MS);
+        heartbeat("c", "g", POPS, "T", "*");
+        ack_message(0, offset, pop_messages(0, 2));
+        struct lag got = lag();
+        ck_assert(got.place.unfinished && got.place.unfinished_offset == 1 &&
+                  lag_is_stuck(rig.m.group_progress->f, &got));
+        ck_assert_uint_le(got.place.still_ms - first_ms, 10);
+        ck_assert_str_eq(got.client, "c");
+    }
+}
+END_TEST
+
+START_TEST(a_message_that_waits_behind_earlier_ones_of_its_consumer_is_not_stuck)
+{
+    heartbeat("c", "g", POPS, "T", "*");
+    uint64_t pop_ms = pop_messages(0, 10);
+    skip_ms(50 * SECOND_MS);
+    ack_message(0, 0, pop_ms);
+    uint64_t moved_ms = clock_wall_ms();
+    skip_ms(5 * SECOND_MS);
+    ack_message(0, 2, pop_ms);
+    ck_assert(place().unfinished_offset == 1 && place().still_ms - moved_ms <= 10);
+}
+END_TEST
+
+START_TEST(a_consumer_that_always_starts_again_at_one_message_is_stuck)
+{
+    commit("g", "T", 0, 1);
+    uint64_t moved_ms = clock_wall_ms();
+    for (int start = 0; start < 3; start++) {
+        skip_ms(SECOND_MS);
+        heartbeat("c", "g", PUSHES, "T", "*");
+        finds(pull_at(1, 0), 6);
+        ck_assert_uint_eq(place().still_ms, start < 2 ? clock_wall_ms() : moved_ms);
+        succeeds(call(UNREGISTER_CLIENT, "clientID", "c", "consumerGroup", "g"));
+    }
 }
 END_TEST
 
@@ -364,7 +407,10 @@ int main(void)
     tcase_add_test(tc, a_relay_reads_for_the_group);
     tcase_add_loop_test(tc, a_growing_lag_has_a_beginning_and_a_pace, 0, 2);
     tcase_add_test(tc, a_pop_group_is_counted_by_its_leases);
-    tcase_add_test(tc, a_pop_group_stands_still_only_while_it_could_take_a_message);
+    tcase_add_test(tc, a_pop_group_without_leases_stands_still_while_it_could_take_a_message);
+    tcase_add_test(tc, an_unfinished_message_keeps_the_date_of_its_first_delivery);
+    tcase_add_test(tc, a_message_that_waits_behind_earlier_ones_of_its_consumer_is_not_stuck);
+    tcase_add_test(tc, a_consumer_that_always_starts_again_at_one_message_is_stuck);
     tcase_add_loop_test(tc, the_request_mode_makes_a_pop_group_before_its_first_pop, 0, 2);
     tcase_add_test(tc, three_failures_make_a_series_that_ten_quiet_minutes_end);
     tcase_add_test(tc, a_series_ends_with_its_message);

@@ -93,6 +93,7 @@ static const struct rights {
       RELEASE_READER},
      .topic = UPDATE,
      .group = UPDATE},
+    {{SKIP_MESSAGE}, .topic = SUB | GET, .group = UPDATE},
     {{RESUME_CHECK_HALF_MESSAGE}, .message = UPDATE},
     {{TIMER_CANCEL, TRANSACTION_DECIDE}, .topic = UPDATE, .message = UPDATE},
     {{PARKED_OF_TOPIC}, .topic = SUB | GET},

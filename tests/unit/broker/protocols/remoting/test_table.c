@@ -182,6 +182,7 @@ static const struct code_row code_rows[] = {
      {"producerGroup", "p", "commitLogOffset", half, "tranStateTableOffset", "0", "commitOrRollback", "8"}},
     {RESUME_CHECK_HALF_MESSAGE, RC_INVALID_PARAMETER, LEADER, NULL, {"msgId", "x"}},
     {INVOKE_BROKER_TO_RESET_OFFSET, RC_SUCCESS, LEADER, NULL, {"group", "g", "topic", "T", "timestamp", "0"}},
+    {SKIP_MESSAGE, RC_INVALID_PARAMETER, LEADER, NULL, {"group", "g", "topic", "T"}},
     {MOVE_OFFSETS, RC_SUCCESS, LEADER, "[{queueId:0,offset:1}]", {"group", "g", "topic", "T"}},
     {DRAIN_CHANGE,
      RC_SUCCESS,
