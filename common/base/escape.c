@@ -43,10 +43,21 @@ static struct str escape_next(struct str *text, char escape[ESCAPE_SIZE])
     return str_of(escape);
 }
 
+/* Takes the printable ASCII off the text's beginning. Most texts have nothing else. */
+static struct str take_plain(struct str *text)
+{
+    struct str plain = {text->p, 0};
+    while (plain.len < text->len && plain.p[plain.len] >= ' ' && plain.p[plain.len] <= '~')
+        plain.len++;
+    if (plain.len > 0)
+        *text = (struct str){text->p + plain.len, text->len - plain.len};
+    return plain;
+}
+
 size_t escape_len(struct str text)
 {
     char escape[ESCAPE_SIZE];
-    size_t len = 0;
+    size_t len = take_plain(&text).len;
     while (text.len > 0)
         len += escape_next(&text, escape).len;
     return len;
@@ -76,6 +87,9 @@ static void write_next(FILE *to, struct str *text, bool as_it_is)
 
 void escape_write(FILE *to, struct str text)
 {
+    struct str plain = take_plain(&text);
+    if (plain.len > 0)
+        fwrite(plain.p, 1, plain.len, to);
     while (text.len > 0)
         write_next(to, &text, false);
 }

@@ -16,10 +16,12 @@
  * can write anything there, too, so it must be a name. */
 static struct str first_topic(const struct message *m)
 {
-    struct str claimed = message_property(m->properties, PROP_RETRY_TOPIC);
     bool came_back = str_starts(m->topic, RETRY_PREFIX) || str_starts(m->topic, DLQ_PREFIX) ||
                      str_is(m->topic, TOPIC_DELAYED);
-    return came_back && topic_name_ok(claimed) ? claimed : m->topic;
+    if (!came_back)
+        return m->topic;
+    struct str claimed = message_property(m->properties, PROP_RETRY_TOPIC);
+    return topic_name_ok(claimed) ? claimed : m->topic;
 }
 
 struct str retry_properties(const struct sockaddr_in *store_host, const struct message *m, bool dead,
@@ -49,14 +51,15 @@ bool retry_names_topic(const struct message *m)
 struct str retry_redelivered_properties(const struct message *m, const char *offset_id, const char *mark,
                                         uint8_t *text)
 {
-    struct str origin = message_property(m->properties, PROP_ORIGIN_ID);
+    struct str topic = first_topic(m);
     /* In an ordinary topic the property is left over from the message of which its sender has made it. */
-    if (origin.len == 0 || !retry_names_topic(m))
+    struct str origin = str_eq(topic, m->topic) ? STR("") : message_property(m->properties, PROP_ORIGIN_ID);
+    if (origin.len == 0)
         origin = str_of(offset_id);
     origin.len = MIN(origin.len, ORIGIN_MAX_BYTES);
     uint8_t more[TOPIC_NAME_MAX + 4 * ORIGIN_MAX_BYTES];
     struct wr w = wr_of(more, sizeof more);
-    int rc = props_put(&w, STR(PROP_RETRY_TOPIC), first_topic(m));
+    int rc = props_put(&w, STR(PROP_RETRY_TOPIC), topic);
     rc = rc != 0 ? rc : props_put(&w, STR(PROP_ORIGIN_ID), origin);
     rc = rc != 0 ? rc : props_put(&w, STR(PROP_REDELIVERY), str_of(mark));
     if (rc == 0 && message_property(m->properties, PROP_UNIQ_KEY).len == 0)
