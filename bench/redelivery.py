@@ -47,7 +47,8 @@ def measure(count: int) -> dict[str, tuple[float, float]]:
         admin(c, "topic", "create", "%RETRY%billing", "--queues", "1")
         for topic in "orders", "%RETRY%billing":  # With these offsets, it is a stopped group of push consumers.
             admin(c, "group", "reset", "billing", "--topic", topic, "--to", "end", "--discard")
-        commands = {"resend": ("dlq", "resend", "billing", "--all"), "replay": ("group", "replay", "billing", "-t", "orders", "--all")}
+        commands = {"resend": ("dlq", "resend", "billing", "--all"),
+                    "replay": ("group", "replay", "billing", "-t", "orders", "--all")}
         results = {name: watch(subprocess.Popen(mqadmin(c, *words), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
                    for name, words in commands.items()}
         if (copies := stored(c, "%RETRY%billing")) != count + stored(c, "orders"):

@@ -363,6 +363,8 @@ static int preview_letters(struct plan *p, bool discards, struct err *err)
         rc = add_named(c, err);
     for (uint32_t i = 0; rc == 0 && !c->is_named && i < scan->count; i++)
         rc = add_steps(c, &scan->queues[i], err);
+    if (rc >= 0 && !c->is_named)
+        missing_add_absent(&scan->missing, scan->site, c->letters.topic);
     if (rc >= 0 && !c->is_named && scan->missing.count > 0) {
         if (c->hooks)
             rc = missing_error(&scan->missing, err);

@@ -372,10 +372,11 @@ static void warn_of_moved_queues(struct replaying *r)
 static int add_steps(struct replaying *r, struct err *err)
 {
     const struct route *route = r->scan.route;
-    struct json_doc **answers = mem_new(route->broker_count, sizeof(struct json_doc *));
+    uint32_t count = route->broker_count;
+    struct json_doc **answers = mem_new(count, sizeof(struct json_doc *));
     int64_t round = 0;
     int rc = 0;
-    for (uint32_t i = 0; rc == 0 && i < route->broker_count; i++) {
+    for (uint32_t i = 0; rc == 0 && i < count; i++) {
         if (has_messages_at(r, &route->brokers[i]))
             rc = redeliver_check(r->scan.site, &route->brokers[i], r->texts.group, r->topic, r->id,
                                  &answers[i], err);
@@ -383,7 +384,7 @@ static int add_steps(struct replaying *r, struct err *err)
             round = MAX(round, json_get_i64(json_root(answers[i]), FIELD_ROUND, 0));
     }
     round += json_get_bool(r->plan->args, "again", false);
-    for (uint32_t i = 0; i < route->broker_count; i++) {
+    for (uint32_t i = 0; i < count; i++) {
         if (rc == 0 && answers[i])
             rc = add_step(r, &route->brokers[i], json_root(answers[i]), round, err);
         json_free(answers[i]);

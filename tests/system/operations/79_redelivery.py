@@ -56,7 +56,8 @@ def fill(client, topic, numbers, queues=1, padding=0):
     for first in numbers[::10]:
         parts = [struct.pack(">I", len(body)) + body + struct.pack(">H", len(properties)) + properties
                  for body in (b"%d" % i + b" " * padding for i in range(first, first + 10))]
-        fields = {"a": "p", "b": topic, "c": "TBW102", "d": queues, "e": first // 10 % queues, "f": 0, "g": 1, "h": 0, "m": "true"}
+        fields = {"a": "p", "b": topic, "c": "TBW102", "d": queues, "e": first // 10 % queues, "f": 0, "g": 1, "h": 0,
+                  "m": "true"}
         client.call(SEND_BATCH, fields, b"".join(struct.pack(">4I", 16 + len(part), 0, 0, 0) + part for part in parts))
 
 
@@ -201,8 +202,8 @@ def test_requests_are_checked_and_may_be_repeated(root):
 def test_level_20_refuses_with_the_cause(root):
     _, client = start(root, levelMax=20)
     make_letters(client, "g", 1)
-    for command in ("dlq", "resend", "g", "--all"), ("dlq", "discard", "g", "--all"), ("group", "replay", "g", "-t", "T", "--all"):
-        assert "level 21" in admin(*command, want=1)
+    for command in "dlq resend g", "dlq discard g", "group replay g --topic T":
+        assert "level 21" in admin(*command.split(), "--all", want=1)
     assert states("g") == ["waiting"]
 
 

@@ -52,7 +52,7 @@ START_TEST(pub_and_sub_are_enough_for_clients_and_no_more)
     allow(ACTION_SUB, "Group:g");
     ck_assert_str_eq(allowed_codes(),
                      "11 12 14 15 29 30 31 32 33 34 35 36 37 38 41 42 46 105 106 206 224 304 309 323 361 400 "
-                     "30001 30013 30016 30026 30121 ");
+                     "30001 30013 30016 30026 30121 30160 30161 30162 30164 30165 ");
 }
 END_TEST
 
