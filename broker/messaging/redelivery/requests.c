@@ -11,6 +11,7 @@
 #include "broker/pipeline/request/gate.h"
 #include "broker/pipeline/responses/queue_ref.h"
 #include "broker/state/base/names.h"
+#include "broker/state/readers/filter_history.h"
 #include "broker/storage/retention/disk_space.h"
 #include "broker/storage/retention/retention.h"
 #include "common/base/mem.h"
@@ -172,18 +173,28 @@ void handle_redeliver(struct request *req)
                          (struct str){body.p + places.len, body.len - places.len});
 }
 
+static void put_filter(struct jw *w, const char *type, struct str expression)
+{
+    jw_object(w);
+    jw_put_cstr(w, "type", type);
+    jw_put_str(w, "expression", expression);
+    jw_end_object(w);
+}
+
+/* Those of the running members, or else those with which the group has last read the topic. */
 static void put_filters(struct jw *w, const struct front *f, const struct redelivery_run *run)
 {
     const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, run->group);
     const struct subscription *of_group =
         members ? clients_subscription(members, str_of(run->source->name)) : NULL;
     jw_put_array(w, "filters");
-    for (const struct subscription *s = NULL; of_group && (s = clients_next_filter(of_group, s));) {
-        jw_object(w);
-        jw_put_cstr(w, "type", s->type);
-        jw_put_cstr(w, "expression", s->expression);
-        jw_end_object(w);
-    }
+    for (const struct subscription *s = NULL; of_group && (s = clients_next_filter(of_group, s));)
+        put_filter(w, s->type, str_of(s->expression));
+    const struct filter_history *history =
+        of_group ? NULL : state_filter_history(f->state, run->group, run->source);
+    for (uint32_t i = 0; history && i < history->count; i++)
+        if (history->filters[i].until == FILTER_IN_USE)
+            put_filter(w, history->filters[i].is_sql ? "SQL92" : "TAG", history->filters[i].expression);
     jw_end_array(w);
 }
 

@@ -151,6 +151,17 @@ def test_a_replay_keeps_the_order_across_queues(root):
     assert "empty" in admin("group", "replay", "g", "--topic", "T", "--text", "", want=1)
 
 
+def test_a_replay_applies_the_filter_of_a_stopped_group(root):
+    _, client = start(root)
+    make_topic(client, "T")
+    for i in range(4):
+        client.mail("T", b"%d" % i, TAGS="refund" if i == 2 else "paid")
+    pop = {"consumerGroup": "g", "topic": "T", "queueId": -1, "maxMsgNums": 32, "invisibleTime": HOUR_MS}
+    assert len([*messages(client.call(POP, pop | {"initMode": 0, "expType": "TAG", "exp": "paid"})[1])]) == 3
+    assert replay("g", "--all")["replayed"] == 3
+    assert retries(client, "g") == [0, 1, 3]
+
+
 def test_groups_that_read_no_retries_are_refused(root):
     _, client = start(root)
     make_letters(client, "lite", 1)

@@ -11,7 +11,8 @@ int redelivering_plan(struct admin *a, struct redelivering *r, struct err *err)
     static const char *const warnings[][2] = {
         {"replayedBefore",
          "This replay has run before. What it delivered then is left out; --again starts over."},
-        {"filterUnknown", "No consumer of the group is running, so its filter is not applied."},
+        {"filterUnknown",
+         "No consumer of the group is running, and it has no filter on record, so none is applied."},
         {"orderByBroker",
          "A queue has moved between broker groups, and messages keep their order only within each. "
          "For a strict order, replay one --broker after the other."},
