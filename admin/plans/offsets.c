@@ -32,8 +32,8 @@ static void take_row(struct step *s, const struct json *row, char **offset)
     value_set_number(offset, json_get_i64(row, "before", -1));
     s->min = json_get_i64(row, "minOffset", 0);
     s->max = json_get_i64(row, "maxOffset", 0);
-    s->finished_passed =
-        json_get_i64(row, "finishedPassed", s->finished_passed); /* Only a dry run has these. */
+    /* Only a dry run has these. */
+    s->finished_passed = json_get_i64(row, "finishedPassed", s->finished_passed);
     s->finished_repeated = json_get_i64(row, "finishedRepeated", s->finished_repeated);
 }
 

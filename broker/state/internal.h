@@ -368,6 +368,8 @@ void tell_arrival(struct state *s, const struct topic_rec *t, uint32_t queue_id)
 bool agenda_park(struct state *s, const struct entry *e, struct due *d);
 /* Store the one message of the entry in its queue; or park it, when due_ms is not 0. False: refused. */
 bool agenda_deliver(struct state *s, const struct entry *e, uint64_t due_ms);
+/* Takes a waiting message back, so that it is never delivered. Returns false if its row, which may be NULL, is gone. */
+bool agenda_recall(struct state *s, const Ledgermq__Command__DueRef *row);
 /* Adds the row of an imported delayed message, for which there must be room. needed_move must follow. */
 void agenda_import(struct state *s, const struct message *m, uint64_t position, uint64_t due_ms);
 /* Removes that row, if it exists. */

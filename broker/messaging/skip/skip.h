@@ -15,8 +15,8 @@ struct skip_order {
     char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1];
     uint32_t queue_id;
     int64_t offset; /* -1 stands for the message that the queue waits for. */
-    int64_t
-        position; /* Unless this is -1, it names a retry that waits to enter `topic`, instead of the offset. */
+    /* Unless this is -1, it names a retry that waits to enter `topic`, instead of the offset. */
+    int64_t position;
     bool dry_run;
     /* The last four are what the consumer that has pulled the message has told the operator's tool. */
     char client[CLIENT_ID_MAX + 1];

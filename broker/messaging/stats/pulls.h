@@ -26,8 +26,8 @@ struct last_pull {
     uint64_t pulled_ms; /* when the pull came */
     uint64_t moved_ms;  /* the group has committed no other offset since then */
     struct lag_trend trend;
-    uint64_t
-        asked; /* The last pull asked for this offset, so its client has received everything before it. */
+    /* The last pull asked for this offset, so its client has received everything before it. */
+    uint64_t asked;
     uint32_t rewinds; /* So many pulls since moved_ms have gone back to messages that were given before. */
 };
 

@@ -7,7 +7,7 @@
 #include <sys/param.h>
 
 #include "broker/state/leases/lease_table.h"
-#include "broker/state/tables/skips.h"
+#include "broker/state/skips/skips.h"
 
 _Static_assert(LEASE_OUTCOMES == LEASE_STEPS_MAX, "each step has an outcome");
 

@@ -14,7 +14,7 @@
 
 #include "broker/state/base/attempt_id.h"
 #include "broker/state/light/private.h"
-#include "broker/state/tables/skips.h"
+#include "broker/state/skips/skips.h"
 
 typedef Ledgermq__Command__LitePop pop_command;
 typedef Ledgermq__Command__LiteTake take_command;

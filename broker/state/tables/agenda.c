@@ -236,13 +236,19 @@ static void apply_move(struct state *s, const struct entry *e, const ProtobufCMe
     }
 }
 
+bool agenda_recall(struct state *s, const Ledgermq__Command__DueRef *row)
+{
+    if (!row_take(s, row))
+        return false;
+    recall_add(s, row->position);
+    return true;
+}
+
 static void apply_recall(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     const Ledgermq__Command__DueRef *row = ((const Ledgermq__Command__MessageRecall *)msg)->row;
     (void)e;
-    if (row_take(s, row))
-        recall_add(s, row->position);
-    else if (!row || !state_recalled(s, row->position))
+    if (!agenda_recall(s, row) && (!row || !state_recalled(s, row->position)))
         refuse(s, RC_ILLEGAL_OPERATION, "the message was delivered%s",
                recalls_forgotten(s) ? ", or recalled long ago" : "");
 }

@@ -209,7 +209,7 @@ static const struct {
      true,
      .members = 1,
      .in_rate = 50000,
-     "fine",
+     .state = "fine",
      "fallingBehind",
      ""},
     /* Too slow: more clients help only up to the number of queues. */

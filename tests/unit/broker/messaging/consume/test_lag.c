@@ -2,6 +2,7 @@
 #define RIG_MODULES \
     MODULE_stuck, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
 #include "broker/messaging/consume/failures.h"
+#include "broker/messaging/consume/group_progress.h"
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/consume/retired.h"
 #include "broker/messaging/consume/stuck.h"

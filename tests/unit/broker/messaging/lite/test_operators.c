@@ -298,9 +298,10 @@ START_TEST(a_group_stands_still_while_it_is_online_and_takes_nothing)
     change = flows_next_change(rig.m.flows);
     count_lag();
     ck_assert(!flows_changed(rig.m.flows, topic_named("T")->uid, change));
-    pops("1 2", NULL); /* While all is in flight, it has nothing to take. */
+    uint64_t popped_ms = clock_wall_ms();
+    pops("1 2", NULL); /* From then on it stands still at the message that it does not finish. */
     pass_ms(4 * SECOND_MS);
-    ck_assert_uint_ge(place_of("g").still_ms, clock_wall_ms() - 1200);
+    ck_assert(place_of("g").unfinished && place_of("g").still_ms == popped_ms);
 }
 END_TEST
 

@@ -5,8 +5,8 @@
  * message that is skipped already stores no second letter. From then on no read gives the message to that group
  * (broker/messaging/consume/harvest.h), until a reset goes back over it.
  */
-#ifndef BROKER_STATE_TABLES_SKIPS_H
-#define BROKER_STATE_TABLES_SKIPS_H
+#ifndef BROKER_STATE_SKIPS_SKIPS_H
+#define BROKER_STATE_SKIPS_SKIPS_H
 
 #include "broker/state/internal.h"
 #include "broker/state/tables/dispositions.h"

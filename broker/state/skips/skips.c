@@ -1,5 +1,5 @@
 /* skips.c - stores and records the dead letter of a message that an operator skips; see skips.h. */
-#include "broker/state/tables/skips.h"
+#include "broker/state/skips/skips.h"
 
 struct topic_rec *skips_find_queue(struct state *s, const skip_command *skip, struct disposition_queue *q)
 {
@@ -41,8 +41,7 @@ void skips_apply_to_retry(struct state *s, const struct entry *e, const skip_com
     if (!row || row->half) {
         skips_refuse_if_finished(s, q, skip->offset);
     } else if (skips_store_letter(s, e, q, skip->offset)) {
-        Ledgermq__Command__MessageRecall recall = LEDGERMQ__COMMAND__MESSAGE_RECALL__INIT;
-        recall.row = skip->retry;
-        tables_command(CMD_MESSAGE_RECALL)->apply(s, e, &recall.base);
+        bool is_recalled = agenda_recall(s, skip->retry);
+        ENSURE(is_recalled);
     }
 }
