@@ -14,6 +14,7 @@ import brokers
 import grpc_cluster
 import grpc_consumer as grpc
 import mqadmin
+import static_topics
 from brokers import OFFSET_GET, OFFSET_PUT, PULL, STEADY, Group, frame, messages, pull_fields, run, until
 from grpc_consumer import OK, Consumer, code_in
 from library_client import LibraryClient
@@ -303,6 +304,30 @@ def test_a_lite_topic_goes_on(root):
     assert skip("--topic", "g", "--id", "M0")["result"] == "unchanged"
     assert ids(consumer.take(1, {4: 1})) == ["M2"]
     await_letters("M0", "M1")
+
+
+def test_a_static_queue_that_has_moved(root):
+    """Logical queue 1 was queue 0 of group b, and goes on as queue 1 of group a."""
+    cluster = static_topics.Cluster(root, "abc", **STEADY)
+    cluster.create("abc")
+    cluster.at("b").commit(0, queue=1)
+    for name in "M0", "M1", "M2":
+        cluster.at("b").produce(name.encode(), queue=1, properties=f"UNIQ_KEY\x01{name}\x02")
+    cluster.move(1, "b", "a")
+
+    def run_skip(name, want=0):
+        words = "group", "skip", "g", "--topic", "T", "--id", name, "--json", "-n", static_topics.NAMESRV
+        return admin(*words, want=want, namesrv=False)
+
+    until(lambda: cluster.at("a").committed(1) == 0, "the group's offset is read through the new owner")
+    (done,) = json.loads(run_skip("M0"))["messages"]
+    assert [done[key] for key in ("brokerName", "queueId", "offset", "result")] == ["b", 0, 0, "done"], done
+    assert cluster.at("a").committed(1) == 1
+    run_skip("M2")
+    _, body = cluster.at("a").pull("T", 1, 1, group="g")
+    assert [message["body"] for message in messages(body)] == [b"M1"]
+    cluster.groups["b"].end()
+    assert json.loads(run_skip("M1", want=1))["error"]
 
 
 def test_refusals(root):
