@@ -421,6 +421,7 @@ static void apply_skip(struct state *s, const struct entry *e, const ProtobufCMe
     if (!skips_find_queue(s, skip, &queue))
         return;
     struct batch b = begin_batch(s, e, skip->group, skip->topic_uid);
+    ENSURE(b.topic);
     if (skip->retry)
         skips_apply_to_retry(s, e, skip, &queue);
     else
