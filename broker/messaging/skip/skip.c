@@ -180,6 +180,7 @@ static void propose_skip(struct skip *k, const struct skip_target *target)
     Ledgermq__Command__DueRef retry = LEDGERMQ__COMMAND__DUE_REF__INIT;
     char lite_topic[LITE_TOPIC_MAX + 1];
     ENSURE(str_copy(plan->lite_topic, lite_topic, sizeof lite_topic)); /* A lite topic of this name exists. */
+    ENSURE(target->topic);
     command.group = k->order.group;
     command.topic_uid = target->topic->uid;
     command.queue_id = target->queue_id;
