@@ -29,6 +29,7 @@
 #include "console/api/session.h"
 #include "console/api/setup.h"
 #include "console/api/topics.h"
+#include "console/api/waiting.h"
 
 const struct endpoint routes_api[] = {
     /* a visit */
@@ -69,6 +70,7 @@ const struct endpoint routes_api[] = {
      .on_worker = setup_broker},
     {"GET", "/quotas", ROLE_VIEWER, .on_loop = fanout_prepare, .on_worker = quotas_list},
     {"GET", "/accounts/users", ROLE_ADMIN, .on_loop = fanout_prepare, .on_worker = accounts_list_users},
+    {"GET", "/accounts/users/{user}/connections", ROLE_ADMIN, .on_worker = accounts_list_connections},
     {"GET", "/accounts/rules", ROLE_ADMIN, .on_loop = fanout_prepare, .on_worker = accounts_list_rules},
     {"GET", "/doctor", ROLE_VIEWER, .on_worker = about_doctor, .timeout_ms = DOCTOR_TIMEOUT_MS},
     {"GET", "/history", ROLE_VIEWER, .on_loop = series_from_memory, .on_worker = series_ask_prometheus,
@@ -85,6 +87,8 @@ const struct endpoint routes_api[] = {
     {"GET", "/messages/{id}", ROLE_VIEWER, .on_worker = messages_get},
     {"GET", "/messages/{id}/body", ROLE_VIEWER, .on_worker = messages_body},
     {"GET", "/messages/{id}/life", ROLE_VIEWER, .on_worker = messages_life},
+    {"GET", "/timers", ROLE_VIEWER, .on_loop = fanout_prepare, .on_worker = waiting_reply_timers},
+    {"GET", "/transactions", ROLE_VIEWER, .on_loop = fanout_prepare, .on_worker = waiting_reply_transactions},
     {"GET", "/dead-letters", ROLE_VIEWER, .on_loop = dead_letters_choose, .on_worker = dead_letters_list},
     {"GET", "/dead-letters/{group}", ROLE_VIEWER, .on_worker = dead_letters_of_group},
     {"GET", "/dead-letters/{group}/messages", ROLE_VIEWER, .on_worker = dead_letters_messages},

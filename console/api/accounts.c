@@ -1,9 +1,11 @@
 /* accounts.c - joins the brokers' lists of users and rules. It copies only members that it knows, and no password. */
 #include "console/api/accounts.h"
 
+#include "admin/connections.h"
 #include "admin/plans/plan.h"
 #include "common/auth/key_file.h"
 #include "console/api/fanout.h"
+#include "console/api/messages.h"
 
 #define USER_PREFIX "User:"
 
@@ -93,4 +95,35 @@ void accounts_list_users(struct api_request *rq)
 void accounts_list_rules(struct api_request *rq)
 {
     list(rq, AUTH_LIST_ACL, "subjectFilter", write_rules);
+}
+
+static void write_connection(void *writer, const char *broker, const char *replica, const struct json *row)
+{
+    struct jw *w = writer;
+    jw_object(w);
+    jw_put_cstr(w, "broker", broker);
+    jw_put_cstr(w, "replica", replica);
+    jw_put_str(w, "address", json_get_str(row, "clientAddr"));
+    jw_put_str(w, "protocol", json_get_str(row, "protocol"));
+    if (put_unless_null(w, "id", json_get(row, "clientId")))
+        jw_str(w, json_get_str(row, "clientId"));
+    jw_put_i64(w, "lastRequestAt", json_get_i64(row, "lastRequestTimestamp", 0));
+    jw_end_object(w);
+}
+
+void accounts_list_connections(struct api_request *rq)
+{
+    struct site site = messages_site(rq);
+    struct route *groups;
+    struct err err;
+    if (site_brokers(site, &groups, &err) != 0) {
+        reply_error(rq, &err);
+        return;
+    }
+    struct jw *w = reply_rows(rq);
+    int rc = connections_of_user(site, groups, rq->part[0], write_connection, w, &err);
+    jw_end_array(w);
+    put_text(w, "error", rc != 0 ? err.text : NULL);
+    jw_end_object(w);
+    free(groups);
 }

@@ -212,7 +212,7 @@ struct listing {
     struct letters letters;
     struct tally tally;
     const char *trace_topic;           /* NULL once a search there has failed */
-    const struct route_broker *failed; /* Its search for a copy has failed, so it is not asked again. */
+    const struct route_broker *failed; /* It could not tell a letter's state, so it is not asked again. */
 };
 
 static const struct trace_record *last_failure(const struct traces *t, const char *group, int64_t dead_ms)
@@ -249,25 +249,34 @@ static void put_last_error(struct listing *l, struct jw *w, const struct stored 
     search_release(&s);
 }
 
+/* Where only a bookmark is kept, a letter beyond it was resent if the retry topic has its copy. */
+static int ask_state(struct letters *l, const struct scan_queue *q, const struct stored *m,
+                     struct letter_range *out, struct err *err)
+{
+    int rc = letters_state_at(l, q, m->queue_offset, out, err);
+    if (rc != 0 || !l->uses_bookmark)
+        return rc;
+    struct found_copy copy = {0};
+    rc = find_resent_copy(l->scan.site, q->broker, l->retries, m, &copy, err);
+    if (rc == 0)
+        *out = (struct letter_range){.at_ms = copy.store_ms, .state = LETTER_RESENT};
+    return rc == ERR_NOT_FOUND || out->state == LETTER_RESENT ? 0 : rc;
+}
+
 static void put_fate(void *arg, struct jw *w, const char *broker, const struct stored *m)
 {
     struct listing *l = arg;
     const struct scan_queue *q = scan_find(&l->letters.scan, broker, m->queue_id);
-    struct found_copy copy = {0};
+    struct letter_range range = {0};
     struct err err;
-    int rc = q && q->broker != l->failed
-                 ? find_resent_copy(l->letters.scan.site, q->broker, l->letters.retries, m, &copy, &err)
-                 : ERR_IO;
-    struct letter_range range;
-    bool has_failed = rc != 0 && rc != ERR_NOT_FOUND;
-    bool is_resent =
-        rc == 0 || (!has_failed && letters_state_at(&l->letters, q, m->queue_offset, &range, &err) == 0 &&
-                    range.state == LETTER_RESENT);
-    if (q && has_failed)
+    bool is_told = q && q->broker != l->failed && ask_state(&l->letters, q, m, &range, &err) == 0;
+    bool is_resent = is_told && range.state == LETTER_RESENT;
+    if (q && !is_told)
         l->failed = q->broker;
+    jw_put_cstr(w, "state", is_told ? letter_state_name(range.state) : "unknown");
     jw_put_bool(w, "resent", is_resent);
-    jw_put_bool(w, "resentUnknown", has_failed && !is_resent);
-    put_whole(w, "resentAt", figure_if(rc == 0, (uint64_t)copy.store_ms));
+    jw_put_bool(w, "resentUnknown", !is_told);
+    put_whole(w, "resentAt", figure_if(is_resent && range.at_ms > 0, (uint64_t)range.at_ms));
     put_last_error(l, w, m);
 }
 

@@ -34,6 +34,15 @@ void fanout_free(void *fanout)
     free(f);
 }
 
+const char *fanout_why(const struct api_request *rq, int rc)
+{
+    if (rc == ERR_UNSUPPORTED)
+        return "notSupported";
+    if (rc != 0 && asker_was_denied(rq->asker))
+        return "refused";
+    return rc == ERR_TIMEOUT ? "silent" : rc == ERR_CLOSED ? "unreachable" : "malformed";
+}
+
 void fanout_ask(struct fanout *f, const struct api_request *rq, struct remoting_out *q)
 {
     size_t bytes_left = FANOUT_MAX_BYTES;
@@ -48,12 +57,8 @@ void fanout_ask(struct fanout *f, const struct api_request *rq, struct remoting_
             t->why = "tooLarge";
         else if (rc == 0 && json_parse(body, (uint32_t)body.len / NODE_MIN_BYTES + 16, &t->answer, &err) == 0)
             bytes_left -= body.len;
-        else if (rc == ERR_UNSUPPORTED)
-            t->why = "notSupported";
-        else if (rc != 0 && asker_was_denied(rq->asker))
-            t->why = "refused";
-        else if (rc != ERR_NOT_FOUND && rc != ERR_NO_ROUTE)
-            t->why = rc == ERR_TIMEOUT ? "silent" : rc == ERR_CLOSED ? "unreachable" : "malformed";
+        else if ((rc != ERR_NOT_FOUND && rc != ERR_NO_ROUTE) || asker_was_denied(rq->asker))
+            t->why = fanout_why(rq, rc);
         answer_release(&answer);
     }
 }
@@ -61,6 +66,11 @@ void fanout_ask(struct fanout *f, const struct api_request *rq, struct remoting_
 void fanout_end_rows(struct jw *w, const struct fanout *f)
 {
     jw_end_array(w);
+    fanout_end(w, f);
+}
+
+void fanout_end(struct jw *w, const struct fanout *f)
+{
     jw_put_array(w, "missing");
     for (uint32_t i = 0; i < f->count; i++)
         known_write_missing(w, f->targets[i].broker.name, f->targets[i].why, 0);
@@ -73,6 +83,8 @@ void fanout_put_client(struct jw *w, const struct json *client, struct str addre
     char version[RELEASE_NAME_SIZE];
     jw_put_str(w, "id", json_get_str(client, "clientId"));
     jw_put_str(w, "address", address);
+    if (put_unless_null(w, "user", json_get(client, "user")))
+        jw_str(w, json_get_str(client, "user"));
     jw_put_str(w, "language", json_get_str(client, "language"));
     bool is_grpc = str_is(json_get_str(client, "protocol"), "grpc");
     jw_put_cstr(w, "version", is_grpc ? "gRPC" : release_name(json_get_i64(client, "version", 0), version));

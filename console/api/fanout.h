@@ -23,9 +23,12 @@ request_step fanout_prepare;
 void fanout_free(void *fanout);
 /* Fills `answer` or `why` of each target; neither where the broker does not have the thing. */
 void fanout_ask(struct fanout *f, const struct api_request *rq, struct remoting_out *q);
-/* Ends the rows and the answer, with the member "missing". */
+/* Returns the `why` of a target whose last question has failed with `rc`. */
+const char *fanout_why(const struct api_request *rq, int rc);
+/* Ends the answer with the member "missing". The second ends its rows first. */
+void fanout_end(struct jw *w, const struct fanout *f);
 void fanout_end_rows(struct jw *w, const struct fanout *f);
-/* id, address, language and version of a Connection or ProducerInfo. */
+/* id, address, user, language and version of a Connection or ProducerInfo. */
 void fanout_put_client(struct jw *w, const struct json *client, struct str address);
 
 #endif

@@ -14,6 +14,7 @@ static const struct list_column columns[] = {
     LIST_COLUMN("doneInMillis", done_in_ms, put_whole),
     LIST_COLUMN("retries", retries, put_whole),
     LIST_COLUMN("deadLetters", dead_letters, put_whole),
+    LIST_COLUMN("deadLettersWaiting", letters_waiting, put_whole),
     LIST_COLUMN("paused", paused, put_truth),
     LIST_COLUMN("broadcasting", broadcasting, put_truth),
     {0},
@@ -37,6 +38,7 @@ static struct list_row row_of(const struct mirror *m, void *item)
 {
     const struct census_group *g = item;
     struct summary s = summary_of_group(g);
+    s.dead_letters = summary_dead_letters(&m->census, g);
     return (struct list_row){item,
                              g->name,
                              .is = s,
@@ -45,6 +47,7 @@ static struct list_row row_of(const struct mirror *m, void *item)
                              .done_in_ms = summary_done_in_ms(&s),
                              .retries = s.known ? retries_of(g) : UNKNOWN,
                              .dead_letters = s.known ? curves_dead_letters(&m->census, g) : UNKNOWN,
+                             .letters_waiting = s.known ? curves_letters_waiting(&m->census, g) : UNKNOWN,
                              .paused = g->paused,
                              .broadcasting = g->broadcasting};
 }

@@ -12,8 +12,8 @@ struct list_row {
     void *item;
     const char *name, *type;
     struct summary is;
-    double queues, readings, clients, done_in_ms, bytes, disk_share, retries, dead_letters, paused,
-        broadcasting;
+    double queues, readings, clients, done_in_ms, bytes, disk_share, retries, dead_letters, letters_waiting,
+        paused, broadcasting;
 };
 
 /* name, state, why, asOf and trend are columns of every list. */

@@ -5,9 +5,13 @@
 
 #include "admin/messages/inquiry.h"
 #include "admin/messages/jsonl.h"
+#include "common/base/clock.h"
+#include "common/base/cut.h"
 #include "common/base/jsonstr.h"
 #include "console/cache/put.h"
 
+#define ALL_TOPICS     "*"
+#define CURSOR_BYTES   (2u << 20)
 #define ROWS_DEFAULT   50
 #define BUDGET_DEFAULT 20000
 #define BUDGET_MAX     1000000
@@ -20,7 +24,7 @@
 struct page {
     struct api_request *rq;
     struct browse browse;
-    const char *method; /* "scan", "index" or "offsetId" */
+    const char *method; /* "scan", "index", "offsetId" or "topics" */
     messages_extra *extra;
     void *extra_arg;
     int64_t body_from;
@@ -255,6 +259,82 @@ static int search(struct page *page, bool scans, struct err *err)
     return rc;
 }
 
+/* The timers that wait for a topic follow its last page, but only in a search for something that a sender has given. */
+static int search_with_timers(struct page *page, bool scans, struct err *err)
+{
+    struct browse *b = &page->browse;
+    const struct scan_filter *f = &b->filter;
+    bool has_timers = f->topic && !page->extra && (f->key || f->content) && !b->since && f->min_offset == 0 &&
+                      f->max_offset == INT64_MAX;
+    if (has_timers && browse_is_among_timers(b->cursor)) {
+        page->method = scans ? "scan" : "index";
+        return browse_timers(b, err);
+    }
+    int rc = search(page, scans, err);
+    if (rc != 0 || !has_timers || b->next || strcmp(page->method, "offsetId") == 0)
+        return rc;
+    b->cursor = NULL;
+    return browse_timers(b, err);
+}
+
+/* Reads topic after topic, until one has hits or the page's time is over. The cursor is a topic, a slash, and the
+ * cursor within that topic. Timers are found in the topics that store them. */
+static int search_topics(struct page *page, const struct share_names *topics, struct err *err)
+{
+    struct browse *b = &page->browse;
+    struct str within = str_of(b->cursor);
+    char first[SITE_TOPIC_MAX] = "";
+    if (b->cursor && !(strchr(b->cursor, '/') && str_copy(str_cut(&within, '/'), first, sizeof first)))
+        return err_set(err, ERR_INVALID, "next: it is not from a search of all topics");
+    uint32_t at = 0;
+    while (at < topics->count && strcmp(topics->at[at], first) < 0)
+        at++;
+    b->cursor = at < topics->count && strcmp(topics->at[at], first) == 0 && within.len > 0 ? within.p : NULL;
+    uint32_t begun = at + (b->cursor != NULL);
+    uint64_t end_ms = clock_mono_ms() + b->budget_ms;
+    struct scan_tally tally = {0};
+    int64_t scanned = 0;
+    for (bool goes_on = true; goes_on && at < topics->count; at += !b->next) {
+        browse_release(b);
+        b->filter.topic = topics->at[at];
+        int rc = search(page, true, err);
+        if (rc != 0 && rc != ERR_NO_ROUTE) /* It may have been deleted since it was listed. */
+            return rc;
+        b->cursor = NULL;
+        scan_tally_add(&tally, &b->tally);
+        scanned += b->scanned;
+        goes_on = b->count == 0 && !b->next && scanned < b->budget && clock_mono_ms() < end_ms;
+    }
+    uint32_t reached = at + (b->next != NULL);
+    struct bld next = bld_of(CURSOR_BYTES);
+    if (at < topics->count)
+        bld_fmt(&next, "%s/%.*s", topics->at[at], b->next ? (int)b->next->len : 0,
+                b->next ? (const char *)b->next->data : "");
+    buf_unref(b->next);
+    buf_unref(b->head);
+    b->next = at < topics->count ? bld_take(&next) : NULL;
+    b->head = NULL;
+    b->tally = tally;
+    b->scanned = scanned;
+    b->covered = reached - begun;
+    b->left = topics->count - reached;
+    return 0;
+}
+
+static int search_all_topics(struct page *page, struct err *err)
+{
+    struct browse *b = &page->browse;
+    if (b->since)
+        return err_set(err, ERR_INVALID, "since: it follows one topic");
+    struct share_names topics = {0};
+    int rc = browse_list_topics(b, &topics, err);
+    rc = rc != 0 ? rc : search_topics(page, &topics, err);
+    b->filter.topic = NULL;
+    page->method = "topics";
+    share_names_clear(&topics);
+    return rc;
+}
+
 static void put_cursor(struct jw *w, const char *key, const struct buf *cursor)
 {
     if (put_unless_null(w, key, cursor))
@@ -314,14 +394,16 @@ void messages_reply_page(struct api_request *rq, const char *topic, messages_ext
 {
     struct page page = {.rq = rq, .extra = extra, .extra_arg = arg};
     bool whole = is_set(rq, "whole");
-    begin_page(&page, topic, whole ? describe_wholly : describe_briefly);
+    bool spans_topics = topic && strcmp(topic, ALL_TOPICS) == 0;
+    begin_page(&page, spans_topics ? NULL : topic, whole ? describe_wholly : describe_briefly);
     if ((whole && !needs_bodies(rq)) || !read_query(rq, &page.browse) || !read_charset(&page) ||
         !read_content(&page)) {
         charset_close(page.browse.filter.charset);
         return;
     }
     struct err err;
-    int rc = search(&page, !scan_can_use_index(&page.browse.filter) || is_set(rq, "scan"), &err);
+    bool scans = !scan_can_use_index(&page.browse.filter) || is_set(rq, "scan");
+    int rc = spans_topics && scans ? search_all_topics(&page, &err) : search_with_timers(&page, scans, &err);
     if (rc == 0 || rc == ERR_NO_ROUTE)
         write_page(&page, rc == 0 || page.browse.missing.count > 0, reply_json(rq));
     else

@@ -154,6 +154,7 @@ paths:
         - {name: broker, in: query, required: true, schema: {type: string}}
         - {name: queueId, in: query, required: true, schema: {type: integer}}
         - {name: offset, in: query, schema: {type: integer}, description: 'default: the newest messages'}
+        - {name: position, in: query, schema: {type: integer}, description: 'instead: the one that lies there in the log'}
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Sample'}}}}
         default: {$ref: '#/components/responses/Problem'}
@@ -281,6 +282,15 @@ paths:
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/BrokerUsers'}}}}
         default: {$ref: '#/components/responses/Problem'}
+  /accounts/users/{user}/connections:
+    get:
+      summary: The connections on which this user has signed a request, at every replica.
+      x-role: admin
+      parameters:
+        - {name: user, in: path, required: true, schema: {type: string}}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Connections'}}}}
+        default: {$ref: '#/components/responses/Problem'}
   /accounts/rules:
     get:
       summary: The rules of each broker group. The actions setRule and deleteRule change them.
@@ -350,10 +360,11 @@ paths:
       description: >
         A key is looked up in the brokers' indexes; without one the topic is read. A page ends at its limit, its
         budget, 2 MiB of rows, 64 MiB read, or a fifth of requestTimeoutMs.
+        The timers that wait for the topic come last, if there is a key, text, field or sql.
         `text` and `field` are not for viewers, unless viewerSeesBodies.
         Rows with `whole` are what `mqadmin importMessages` reads.
       parameters:
-        - {name: topic, in: query, schema: {type: string}, description: 'without it, all'}
+        - {name: topic, in: query, schema: {type: string}, description: '* reads all, one after another'}
         - {name: key, in: query, schema: {type: string}, description: 'a key, or an id of either kind'}
         - {name: tag, in: query, schema: {type: string}, description: 'a || b'}
         - {name: broker, in: query, schema: {type: string}, description: 'its name'}
@@ -399,7 +410,7 @@ paths:
     get:
       summary: A message with its properties, and up to 64 KiB of its body.
       parameters:
-        - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
+        - {name: id, in: path, required: true, schema: {type: string}, description: 'of either kind, or a key'}
         - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
         - {name: charset, in: query, schema: {type: string}, description: 'of bodies and properties (UTF-8)'}
         - {name: partFrom, in: query, schema: {type: integer}, description: 'the first of these bytes (0)'}
@@ -410,20 +421,44 @@ paths:
     get:
       summary: The whole body, inflated. Not for viewers, unless viewerSeesBodies.
       parameters:
-        - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
+        - {name: id, in: path, required: true, schema: {type: string}, description: 'of either kind, or a key'}
         - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
       responses:
         '200': {description: OK, content: {application/octet-stream: {schema: {type: string, format: binary}}}}
         default: {$ref: '#/components/responses/Problem'}
   /messages/{id}/life:
     get:
-      summary: What has happened to it, as `mqadmin messageLife --json` tells it (docs/reference/limits.md).
+      summary: What has happened to it, as `mqadmin message describe --json` tells it (docs/reference/limits.md).
       parameters:
-        - {name: id, in: path, required: true, schema: {type: string}, description: of either kind}
+        - {name: id, in: path, required: true, schema: {type: string}, description: 'of either kind, or a key'}
         - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
         - {name: traceTopic, in: query, schema: {type: string}, description: 'RMQ_SYS_TRACE_TOPIC'}
       responses:
         '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Life'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /timers:
+    get:
+      summary: The delayed messages that are due first. The action cancelTimers cancels them.
+      parameters:
+        - {name: topic, in: query, schema: {type: string}, description: 'without it, all, and rows have no keys or tags'}
+        - {name: id, in: query, schema: {type: string}, description: 'that the sender gave'}
+        - {name: key, in: query, schema: {type: string}, description: 'needs a topic'}
+        - {name: limit, in: query, schema: {type: integer}, description: 'rows of a state per broker group, to 999 (200)'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Waiting'}}}}
+        default: {$ref: '#/components/responses/Problem'}
+  /transactions:
+    get:
+      summary: >
+        The oldest transactions that were given up, and the oldest undecided ones. The actions resumeTransaction,
+        commitTransaction and rollbackTransaction end them.
+      parameters:
+        - {name: topic, in: query, schema: {type: string}, description: 'without it, all, and rows have no keys or tags'}
+        - {name: id, in: query, schema: {type: string}, description: 'that the sender gave'}
+        - {name: key, in: query, schema: {type: string}, description: 'needs a topic'}
+        - {name: limit, in: query, schema: {type: integer}, description: 'rows of a state per broker group, to 999 (200)'}
+      responses:
+        '200': {description: OK, content: {application/json: {schema: {$ref: '#/components/schemas/Waiting'}}}}
         default: {$ref: '#/components/responses/Problem'}
   /dead-letters:
     get:
@@ -442,7 +477,7 @@ paths:
         default: {$ref: '#/components/responses/Problem'}
   /dead-letters/{group}/messages:
     get:
-      summary: As /messages, with `resent` and `lastError`.
+      summary: As /messages, with `state` and `lastError`.
       parameters:
         - $ref: '#/components/parameters/group'
         - {name: key, in: query, schema: {type: string}, description: 'a key, or an id of either kind'}
@@ -645,14 +680,17 @@ components:
 
     # ---- what the mirror knows ----
     # Every property is always there, unless `fields` leaves it out.
-    State: {type: string, enum: [unknown, fine, relayed, neverCommitted, tooSlow, uneven, differing, ahead, lost, nobody, stuck]}
+    State:
+      type: string
+      enum: [unknown, fine, deadLetters, relayed, neverCommitted, tooSlow, uneven, differing, ahead, lost, nobody, stuck]
     Why:
       description: >
         Why numbers are null. partial: they are not, but lack a broker group. notAsked: RocketMQ's brokers are asked row
         by row, and this one's turn has not come.
       type: string
       nullable: true
-      enum: [null, unreachable, silent, refused, noLeader, malformed, tooLarge, notAsked, partial, neverCommitted, broadcasting]
+      enum: [null, unreachable, silent, refused, noLeader, malformed, tooLarge, notAsked, partial, neverCommitted, broadcasting,
+        notSupported]
     Missing:
       description: Broker groups of which the answer has nothing, or not all. `since` is their last good answer.
       type: array
@@ -702,7 +740,7 @@ components:
         # openAccess, openReplicaPort, clearText, certificateExpires, certificateNotReloaded, auditFailing,
         # unreadDeleted, forcedDeletion, owedFillsDisk (ms), unreadHoldsLog, retentionBlocked, catchUpBlocked,
         # archiveBehind, archiveFails, archiveDamaged, archiveSecondWriter,
-        # backlogLarge, deadLetters, incomplete. In brackets the unit of `value`, else messages
+        # backlogLarge, deadLetters, transactionsGivenUp, incomplete. In brackets the unit of `value`, else messages
         kind: {type: string}
         severity: {enum: [critical, warning]}
         broker: {type: string, nullable: true}
@@ -812,6 +850,7 @@ components:
         trend: {type: array, items: {type: number, nullable: true}}
         retries: {type: integer, nullable: true}  # wait in its retry topic
         deadLetters: {type: integer, nullable: true}
+        deadLettersWaiting: {type: integer, nullable: true}  # were neither resent nor discarded
         paused: {type: boolean}
         broadcasting: {type: boolean}
         diagnosis: {$ref: '#/components/schemas/Diagnosis'}  # of its worst topic, not in lists
@@ -823,7 +862,7 @@ components:
         state: {$ref: '#/components/schemas/State'}
         cause: {enum: [none, catchingUp, relayed, noOffset, fewClients, fewQueues, hotQueue, subscriptionsDiffer,
           offsetBeyondEnd, expired, clientsLeft, notSubscribed, paused, messageHangs, notPulled, fewPopClients,
-          notReceived, deliveryFails, leasesFull, memberLeft, stuckSinceReset]}
+          notReceived, deliveryFails, leasesFull, memberLeft, stuckSinceReset, fallingBehind]}
         # the mildest first
         cures: {type: array, items: {enum: [showStack, skipMessage, restartClient, addClients, relayTopic, widenTopic,
           skipBacklog, showKeys, startClient, resumeGroup, deleteGroup, resetOffset, setToMin, setToMax,
@@ -838,7 +877,7 @@ components:
         clients: {type: integer}
         idleClients: {type: integer}
         lostMessages: {type: integer}
-        # The one to look at. Its oldest message is at consumerOffset: see /topics/T/sample
+        # The one to look at. Its oldest message is at oldestOffset or oldestPosition: see /topics/T/sample
         queue: {nullable: true, allOf: [{$ref: '#/components/schemas/Place'}]}
     Readings:
       type: object
@@ -884,6 +923,8 @@ components:
         minOffset: {type: integer, nullable: true}
         brokerOffset: {type: integer, nullable: true}
         consumerOffset: {type: integer, nullable: true}
+        oldestOffset: {type: integer, nullable: true}  # of the message that the queue waits for
+        oldestPosition: {type: integer, nullable: true}  # in a lite group, that message's position in the log
         diff: {type: integer, nullable: true}
         lastTimestamp: {type: integer, nullable: true}  # when the last consumed message was STORED
         ready: {type: integer, nullable: true}
@@ -943,6 +984,7 @@ components:
         offset: {type: integer}
         tags: {type: string}
         keys: {type: string}
+        shardingKey: {type: string}  # its message group, whose later messages wait for it
         storedAt: {type: integer}
     KeyCount:
       type: object
@@ -975,6 +1017,7 @@ components:
         group: {type: string}
         id: {type: string}
         address: {type: string}
+        user: {type: string, nullable: true}  # who has signed on that connection
         language: {type: string}
         version: {type: string}  # "gRPC" for such a client
         protocol: {enum: [remoting, grpc]}
@@ -993,6 +1036,7 @@ components:
       properties:
         id: {type: string}
         address: {type: string}
+        user: {type: string, nullable: true}  # who has signed on that connection
         language: {type: string}
         version: {type: string}  # "gRPC" for such a client
         protocol: {enum: [remoting, grpc]}
@@ -1056,6 +1100,23 @@ components:
               userType: {enum: [Normal, Super]}
               userStatus: {enum: [enable, disable]}
               roles: {type: array, items: {type: string}}
+    Connections:
+      type: object
+      required: [rows, error]
+      properties:
+        error: {type: string, nullable: true, description: 'A replica has not answered, so rows may be missing.'}
+        rows:
+          type: array
+          items:
+            additionalProperties: false
+            minProperties: 6
+            properties:
+              broker: {type: string}
+              replica: {type: string, description: its address}
+              address: {type: string, description: of the client}
+              protocol: {enum: [remoting, grpc]}
+              id: {type: string, nullable: true, description: of the client}
+              lastRequestAt: {type: integer}
     BrokerRules:
       type: object
       additionalProperties: false
@@ -1386,10 +1447,10 @@ components:
       type: object
       required: [method, scanned, budget, covered, left, passedOver, withoutField, complete, next, head, missing, rows]
       properties:
-        method: {enum: [scan, index, offsetId]}
+        method: {enum: [scan, index, offsetId, topics]}
         scanned: {type: integer}
         budget: {type: integer}
-        covered: {type: integer, description: 'by this page: messages of a scan, topics of the index'}
+        covered: {type: integer, description: 'by this page: messages of a scan, else topics'}
         left: {type: integer, description: 'the same, for later pages'}
         passedOver:
           type: object
@@ -1409,7 +1470,7 @@ components:
         rows: {type: array, items: {$ref: '#/components/schemas/Message'}}
     Message:
       description: >
-        See docs/internals/formats/message-lines.md. Bytes that are no text come as base64url. Who may not see bodies gets no
+        See docs/internals/formats/message-lines.md. Bytes that are no text come as base64. Who may not see bodies gets no
         preview, part or body.
       type: object
       additionalProperties: false
@@ -1447,9 +1508,10 @@ components:
         partBase64: {type: string}
         body: {type: string}
         bodyBase64: {type: string}
-        resent: {type: boolean, description: A resend of all has passed it or the retry topic has its copy.}
-        resentAt: {type: integer, nullable: true, description: when the newest copy was stored}
-        resentUnknown: {type: boolean, description: The search for a copy has failed.}
+        state: {enum: [waiting, resent, discarded, unknown], description: of a dead letter}
+        resent: {type: boolean, description: The state is resent.}
+        resentAt: {type: integer, nullable: true, description: It was resent by then.}
+        resentUnknown: {type: boolean, description: The state is unknown.}
         lastError:
           type: object
           nullable: true
@@ -1472,13 +1534,44 @@ components:
           items:
             properties:
               group: {type: string}
-              state: {enum: [waiting, delivered, finished, passed, filtered, retrying, dead, unknown]}
+              state:
+                enum: [waiting, delivered, finished, passed, filtered, retrying, dead, skipped, reset, resent, discarded,
+                  unknown]
+              since: {type: integer, description: An operator's act lies between this and `until`.}
+              until: {type: integer}
               attempts: {type: integer}
               ahead: {type: integer, description: messages before one that waits}
               reason: {type: string, description: a code for `why`}
               why: {type: string}
         unknown: {type: array, items: {type: string}}
-        unknownCodes: {type: array, items: {enum: [events, groups, forgotten, replicas, copies, traces]}}
+        unknownCodes: {type: array, items: {enum: [events, groups, forgotten, replicas, copies, traces, others]}}
+        others: {type: array, items: {type: string}, description: 'for a key: the offset ids of older messages with it'}
+    Waiting:
+      type: object
+      required: [rows, more, missing]
+      properties:
+        more: {type: boolean, description: A broker group has more than the limit.}
+        missing: {$ref: '#/components/schemas/Missing'}
+        rows:
+          type: array
+          items:
+            additionalProperties: false
+            required: [broker, topic, queueId, msgId, offsetMsgId, bornAt]
+            properties:
+              broker: {type: string}
+              topic: {type: string}
+              queueId: {type: integer}
+              msgId: {type: string}
+              offsetMsgId: {type: string}
+              keys: {type: string}
+              tags: {type: string}
+              bornAt: {type: integer}
+              dueAt: {type: integer, description: 'its delivery, or the next check of a transaction'}
+              state: {enum: [UNDECIDED, GIVEN_UP], description: This and the rest are only for transactions.}
+              producerGroup: {type: string}
+              checks: {type: integer}
+              reason: {type: string, description: why it was given up}
+              lastAnswer: {type: string, description: of its producer}
     DeadLetterGroups:
       type: object
       required: [total, missing, rows]
@@ -1494,7 +1587,7 @@ components:
         count: {type: integer, nullable: true}
         firstAt: {type: integer, nullable: true}
         lastAt: {type: integer, nullable: true}
-        unsent: {type: integer, nullable: true, description: since the last resend of all}
+        unsent: {type: integer, nullable: true, description: 'Those that wait: they were neither resent nor discarded.'}
         why: {type: string, nullable: true}
         times: {type: array, items: {type: integer}}
         counts: {type: array, items: {type: integer, nullable: true}}
@@ -1590,7 +1683,7 @@ components:
       required: [kind, broker, topic, group, queueId, before, after, skipped, repeated, messages, result]
       properties:
         kind: { type: string, example: offset }
-        subject: { type: string, description: "Only the steps of quotas, users and rules have it." }
+        subject: { type: string, description: "A quota's or rule's subject, a user, or a message's offset id." }
         setsPassword: { type: boolean, description: "Only a step that gives a user a password has it." }
         broker: { type: string }
         topic: { type: string }

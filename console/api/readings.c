@@ -36,6 +36,9 @@ static void write_place(struct jw *w, const struct reading *r, const struct shar
     put_whole(w, "minOffset", figure_if(told, p->begin));
     put_whole(w, "brokerOffset", figure_if(told, p->end));
     put_whole(w, "consumerOffset", figure_if(p->known, p->offset));
+    bool is_lite = p->pop == PLACE_POP_LITE;
+    put_whole(w, "oldestOffset", figure_if(p->known && !is_lite, place_stalled_offset(p)));
+    put_whole(w, "oldestPosition", figure_if(is_lite && p->unfinished, p->unfinished_position));
     put_whole(w, "diff", figure_if(p->known, place_lag(p)));
     put_whole(w, "lastTimestamp", figure_time(p->consumed_ms));
     put_whole(w, "ready", figure_if(p->known, place_lag(p) - p->in_flight));

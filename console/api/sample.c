@@ -7,6 +7,7 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
+#include "admin/messages/find.h"
 #include "admin/messages/jsonl.h"
 #include "admin/operations.h"
 #include "client/message/wire.h"
@@ -112,6 +113,17 @@ static int pull(const struct api_request *rq, const struct spot *at, struct answ
     return rc;
 }
 
+/* The same for the one message at a position in the log. It is none if it belongs to another topic. */
+static int fetch(const struct api_request *rq, const struct route_broker *broker, uint64_t position,
+                 struct answer *answer, struct rd *messages, struct err *err)
+{
+    struct stored m;
+    int rc = find_at(request_site(rq), broker, position, answer, &m, err);
+    struct str bytes = rc == 0 && str_is(m.topic, rq->part[0]) ? answer_body(answer) : STR("");
+    *messages = rd_of(bytes.p, bytes.len);
+    return rc;
+}
+
 static struct tally *tally_of(struct sample *s, struct str text)
 {
     for (struct tally *t = s->tallies; t < s->tallies + s->tally_count; t++)
@@ -164,6 +176,7 @@ static void write_message(struct jw *w, const struct stored *m)
     jw_put_i64(w, "offset", m->queue_offset);
     jw_put_str(w, "tags", message_property(m->properties, "TAGS"));
     jw_put_str(w, "keys", message_property(m->properties, "KEYS"));
+    jw_put_str(w, "shardingKey", message_property(m->properties, "__SHARDINGKEY"));
     jw_put_i64(w, "storedAt", m->store_ms);
     jw_end_object(w);
 }
@@ -190,10 +203,15 @@ static void write_sample(struct jw *w, struct sample *s, struct rd messages)
 void sample_queue(struct api_request *rq)
 {
     struct sample *s = rq->carried;
-    struct answer answer;
+    int64_t position = -1;
+    if (!request_number(rq, "position", 0, INT64_MAX, &position))
+        return;
+    struct answer answer = {0};
     struct rd messages;
     struct err err;
-    if (pull(rq, &s->spots[0], &answer, &messages, &err) == 0)
+    int rc = position < 0 ? pull(rq, &s->spots[0], &answer, &messages, &err)
+                          : fetch(rq, s->spots[0].broker, (uint64_t)position, &answer, &messages, &err);
+    if (rc == 0)
         write_sample(reply_json(rq), s, messages);
     else
         reply_broker_error(rq, &err, s->spots[0].broker->name, answer.code);

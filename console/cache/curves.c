@@ -39,6 +39,15 @@ double curves_dead_letters(const struct census *c, const struct census_group *g)
     return t ? summary_of_topic(t).messages : 0;
 }
 
+double curves_letters_waiting(const struct census *c, const struct census_group *g)
+{
+    const struct census_topic *t = census_topic_of(c, DLQ_PREFIX, g);
+    for (const struct share *share = t ? t->shares : NULL; share; share = share->next)
+        if (share->source->row_by_row)
+            return UNKNOWN;
+    return (double)summary_dead_letters(c, g);
+}
+
 /* Not snprintf: a round makes a name for every topic and every reading. */
 static char *put_part(char *at, const char *part, char separator)
 {

@@ -13,6 +13,8 @@ struct totals {
 struct totals curves_totals(const struct fleet *f, const struct census *c);
 /* How many are kept in the group's dead-letter topic. */
 double curves_dead_letters(const struct census *c, const struct census_group *g);
+/* Those that were neither resent nor discarded. It is unknown if a broker that is asked row by row has some. */
+double curves_letters_waiting(const struct census *c, const struct census_group *g);
 
 /* Inside a round of the history. */
 void curves_note(struct history *h, const struct fleet *f, const struct census *c);

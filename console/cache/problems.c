@@ -202,6 +202,8 @@ static const char *page_of(const struct finding *f)
     struct str kind = str_of(f->kind);
     if (f->group)
         return str_is(kind, "deadLetters") ? "/dead-letters?group=" : "/groups/";
+    if (str_is(kind, "transactionsGivenUp"))
+        return "/messages?tab=transactions";
     bool doctor_explains = str_is(kind, "nameserverSilent") || str_is(kind, "routesMissing") ||
                            str_is(kind, "memberNotCurrent") || str_is(kind, "groupsDiffer") ||
                            str_starts(kind, "stranger") || str_is(kind, "owedFillsDisk") ||

@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/cut.h"
 #include "common/protocol/codes.h"
+#include "console/cache/curves.h"
 
 #define MINUTE_MS 60000u
 #define HOUR_MS   3600e3
@@ -172,6 +173,7 @@ static void check_broker(struct problems *all, const struct broker *b, bool name
     uint32_t elections = 0;
     for (uint32_t i = 1; i < b->terms.count; i++)
         elections += b->terms.at[i].elected_ms + FLAPS_SPAN_MS > (double)clock_wall_ms();
+    double given_up = h.leader ? figure_count(h.leader->says->info.given_up_transactions) : UNKNOWN;
     bool no_statistics = h.leader && b->feed.source.why && b->feed.poll.why;
     const struct rule rules[] = {
         {"refused", refuses_us(b), UNKNOWN, CRITICAL, 0},
@@ -180,6 +182,7 @@ static void check_broker(struct problems *all, const struct broker *b, bool name
         {"leaderFlaps", elections > FLAPS_MAX, elections, WARNING, 0},
         {"sendsRefused", h.refused_lately > 0, h.refused_lately, CRITICAL, 0},
         {"quotaRefusals", h.over_quota_lately > 0, h.over_quota_lately, WARNING, 0},
+        {"transactionsGivenUp", given_up > 0, given_up, WARNING, 0},
         {"sendSlow", h.send_p99_ms > SEND_SLOW_MS, h.send_p99_ms, WARNING, 5 * MINUTE_MS},
         {"openAccess", is_exposed(b, EXPOSURE_ACCESS), UNKNOWN, CRITICAL, 0},
         {"openReplicaPort", is_exposed(b, EXPOSURE_REPLICA_PORT), UNKNOWN, CRITICAL, 0},
@@ -278,8 +281,10 @@ static void check_dead_letters(struct problems *all, const struct census *c, con
     if (!t)
         return;
     struct summary s = summary_of_topic(t);
-    struct finding found = {"deadLetters", .group = g->name, .value = s.messages};
-    if (s.newest_ms + HOUR_MS > (double)clock_wall_ms())
+    double waiting = curves_letters_waiting(c, g);
+    struct finding found = {"deadLetters", .group = g->name,
+                            .value = is_known(waiting) ? waiting : s.messages};
+    if (is_known(waiting) ? waiting > 0 : s.newest_ms + HOUR_MS > (double)clock_wall_ms())
         problems_report(all, &found);
     else if (!s.known)
         problems_keep(all, &found);

@@ -8,8 +8,12 @@
 #include "admin/plans/messages.h"
 #include "admin/plans/offsets.h"
 #include "admin/plans/quotas.h"
+#include "admin/plans/redelivery.h"
 #include "admin/plans/relays.h"
+#include "admin/plans/skip.h"
+#include "admin/plans/timers.h"
 #include "admin/plans/topics.h"
+#include "admin/plans/transactions.h"
 #include "admin/plans/undo.h"
 #include "admin/scaling/retire.h"
 #include "admin/scaling/static_topics.h"
@@ -60,6 +64,13 @@ const struct action actions[] = {
     {"sendAgain", RISK_MEDIUM, preview_send_again},
     {"deliverMessage", RISK_MEDIUM, preview_deliver_message},
     {"resendDeadLetters", RISK_MEDIUM, preview_resend_dead_letters},
+    {"discardDeadLetters", RISK_HIGH, preview_discard_dead_letters},
+    {"replayMessages", RISK_MEDIUM, preview_replay},
+
+    {"cancelTimers", RISK_MEDIUM, preview_cancel_timers},
+    {"resumeTransaction", RISK_LOW, preview_resume_transaction},
+    {"commitTransaction", RISK_MEDIUM, preview_commit_transaction},
+    {"rollbackTransaction", RISK_MEDIUM, preview_rollback_transaction},
 
     {"undo", RISK_MEDIUM, preview_undo},
     {0},

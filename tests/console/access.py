@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Users, rules, new groups and the kinds of topics, in a browser. With PICTURES=folder it saves what it sees."""
 
+import json
 import os
 import sys
 from pathlib import Path
@@ -55,6 +56,22 @@ def create_user(page, root):
     return tuple(line.partition("=")[2] for line in saved.splitlines())
 
 
+def check_connections(page, broker, key):
+    client = brokers.Client(broker.port, key=key)
+    client.call(brokers.HEARTBEAT, {}, json.dumps({"clientID": "till@7", "producerDataSet": [{"groupName": "tills"}]}).encode())
+    page.go("/topics/Tickets?tab=clients")
+    page.until(lambda: [(row["id"], row["user"]) for row in page.rows("producers")] == [("till@7", NAME)], "the producer's user")
+    page.go("/access")
+    open_menu(page, "users", NAME)
+    page.click("Show connections")
+    address = f"127.0.0.1:{client.sock.getsockname()[1]}"
+    page.until(lambda: (address, "till@7") in [(row["address"], row["id"]) for row in page.rows("connections")], "the connection")
+    examine(page, "connections")
+    client.close()
+    page.sees("Nobody is connected with this key")
+    page.click("Close")
+
+
 def manage_access(page, root, broker):
     page.open("/access")
     key = create_user(page, root)
@@ -71,6 +88,8 @@ def manage_access(page, root, broker):
     page.click("Preview")
     apply(page, "Set rule")
     assert send_code(broker, key, "Tickets") == 0
+
+    check_connections(page, broker, key)
 
     open_menu(page, "users", NAME)
     page.click("Change user")

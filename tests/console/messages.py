@@ -67,7 +67,7 @@ def live_a_life(shop, port):
     groups["points"].take("points", "Orders", HERO)
     groups["refunds"].pull("Orders", 0, HERO - 2, group="refunds", tags="refunded")
     for group, offset in ("points", HERO + 1), ("refunds", HERO + 1), ("reports", 0):
-        shop.commit(group, "Orders", offset)
+        groups.get(group, shop).commit(group, "Orders", offset)
     for group, retry, code, level in ("billing", 0, 2, 1), ("shipping", 0, 1, 1), ("billing", 1, 2, 1), ("shipping", 1, 0, 0), ("billing", 2, 2, -1):
         topic, offset = (f"%RETRY%{group}", retry - 1) if retry else ("Orders", HERO)
         position, began = groups[group].take(group, topic, offset), now()
@@ -75,7 +75,7 @@ def live_a_life(shop, port):
         shop.trace_attempt(name, group, began, retry, code)
         if level:
             shop.call(post.SEND_BACK, {"group": group, "offset": position, "delayLevel": level})
-        shop.commit(group, topic, offset + 1)
+        groups[group].commit(group, topic, offset + 1)
 
 
 def prepare(root):
@@ -281,11 +281,11 @@ def check_dead_letters(page, shop, root):
     search(page, "tag:paid")
     page.click("Resend matching")
     picture(page, "dead-letters-plan")
-    confirm(page, "Resend 3 dead letters")
+    confirm(page, "Resend 2 dead letters")
     page.click("Resend all")
-    confirm(page, "Resend 4 dead letters")
-    page.sees("resent", "[data-table=messages]")
-    assert len(shop.read_all("%RETRY%billing")) == 2 + 1 + 3 + 4
+    confirm(page, "Resend 1 dead letter")
+    page.until(lambda: [row["state"] for row in page.rows("messages")] == ["Resent"] * 3, "all are resent")
+    assert len(shop.read_all("%RETRY%billing")) == 2 + 4
 
 
 def check_tail_and_odd_bytes(page, shop):
@@ -357,11 +357,13 @@ def check_gbk(page, shop, root):
     page.sees("Müller", ".body")
 
 
-def check_export_of_a_tail(page, shop, root):
+def check_many_hits(page, shop, root):
     shop.make("Ticks")
     for number in range(120):
-        shop.mail("Ticks", b"%d" % number)
+        shop.mail("Ticks", b"%d" % number, KEYS="tick")
     routed("Ticks")
+    page.go("/messages?q=topic:Ticks key:tick")
+    page.sees("There may be more", ".progress")
     page.go("/topics/Ticks?tab=messages&tail=1")
     shows(page, 100)
     assert [m["body"] for m in exported(page, root, "Export those shown")] == [str(number) for number in range(20, 120)]
@@ -416,7 +418,7 @@ def pages_of_messages(root):
         check_tail_and_odd_bytes(page, shop)
         check_direction_marks(page, shop)
         check_gbk(page, shop, root)
-        check_export_of_a_tail(page, shop, root)
+        check_many_hits(page, shop, root)
         check_sending(page)
         check_viewer_with_dead_broker(page, second)
 

@@ -115,7 +115,8 @@ def good_gets(api):
                         for group, topic in (("loyalty-points", "Orders"), ("recommendations", "PageViews")))
     api.post(f"/plans/{applied}/apply")
     message = api.get("/messages", topic="Orders", key="order-48203")["rows"][0]["msgId"]  # it has become a dead letter
-    usual = {"topic": "Payments", "group": "invoicing", "broker": queue["broker"], "client": queue["client"], "id": message}
+    usual = {"topic": "Payments", "group": "invoicing", "broker": queue["broker"], "client": queue["client"], "id": message,
+             "user": "ann"}
     special = {
         "/topics/{topic}/sample": place,
         "/history": {"series": "in,group:invoicing:lag"},

@@ -66,7 +66,7 @@ def skipping_the_message_ends_the_problem(page):
     page.go("/groups/invoicing")
     page.click("Skip one message")
     page.click("Skip 1 message")
-    page.until(lambda: "Fine" in page.text(".heading"), "the group goes on")
+    page.until(lambda: "Dead letters" in page.text(".heading .badge"), "the group goes on, and only its letter waits")
 
 
 def tour(root):

@@ -5,7 +5,7 @@ import {button} from '../parts/kit.js';
 import {exportDefinitions, openPlan} from '../parts/plan.js';
 import {needs} from '../parts/session.js';
 import {t} from '../parts/words.js';
-import {showKeys, showStack} from './evidence.js';
+import {oldestOf, showKeys, showStack} from './evidence.js';
 
 export const actionButton = ({text, run, refused}, options) => button(text, run, {refused, ...options});
 
@@ -59,15 +59,23 @@ const planAt = (action, {group, topic}, {broker, queueId}, offset, more) =>
 export const queueActions = (reading, queue) => [
     stackAction(reading.group, queue.client, reading.topic, queue),
     keysAction(reading.topic, queue),
-    planAt('skipMessage', reading, queue, queue.consumerOffset, !queue.diff && {refused: t('backlog.noneWaits')}),
+    planAt('skipMessage', reading, queue, queue.oldestOffset, !queue.diff && {refused: t('backlog.noneWaits')}),
     planAt('setOffset', reading, queue, queue.consumerOffset),
 ];
+
+// A lite group's message has no offset in the queue, so it is named by its id.
+function skipOldest({group, topic}, queue) {
+    if (queue.oldestPosition === null)
+        return planAt('skipMessage', {group, topic}, queue, queue.oldestOffset);
+    const id = oldestOf(topic, queue).data?.first?.offsetId;
+    return id && plan('skipMessage', {group, topic, id});
+}
 
 // The cures of the diagnosis that the console can carry out.
 const CURES = {
     showStack: ({group, topic}, queue) => stackAction(group, queue.client, topic, queue),
     showKeys: ({topic}, queue) => keysAction(topic, queue),
-    skipMessage: (reading, queue) => planAt('skipMessage', reading, queue, queue.consumerOffset),
+    skipMessage: skipOldest,
     setToMin: (reading, queue) => planAt('setOffset', reading, queue, queue.minOffset),
     setToMax: (reading, queue) => planAt('setOffset', reading, queue, queue.brokerOffset),
     skipBacklog: reading => plan('skipBacklog', reading),

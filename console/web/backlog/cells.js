@@ -10,7 +10,8 @@ import {t} from '../parts/words.js';
 
 const TONES = {
     unknown: 'plain', fine: 'good', relayed: 'info', neverCommitted: 'plain',
-    tooSlow: 'warn', uneven: 'warn', differing: 'warn', ahead: 'warn', lost: 'warn', nobody: 'bad', stuck: 'bad',
+    deadLetters: 'warn', tooSlow: 'warn', uneven: 'warn', differing: 'warn', ahead: 'warn', lost: 'warn',
+    nobody: 'bad', stuck: 'bad',
 };
 const TREND_POINTS = 6;     // the arrow compares with a minute ago
 export const SMALL_LAG = 20;    // healthy groups wobble by some messages: that fills no bar and turns no arrow
@@ -49,8 +50,11 @@ export const retention = topic => topic.retention
 export const groupTags = group =>
     [group.paused && tag(t('groups.paused')), group.broadcasting && tag(t('groups.broadcasting'))];
 
+export const lettersHref = group => withQuery('/dead-letters', {group});
+
+/** Those that wait. RocketMQ's brokers tell only how many there are in all. */
 export const deadLetters = group => shown(group, 'deadLetters',
-    n => n ? link(withQuery('/dead-letters', {group: group.name}), count(n)) : '0');
+    n => n ? link(lettersHref(group.name), count(group.deadLettersWaiting ?? n)) : '0');
 
 export function doneIn(row) {
     if (row.lag === 0)
@@ -67,6 +71,9 @@ export function missingBrokers(missing = []) {
 export const column = (field, more) => ({field, title: t(`column.${field}`), ...more});
 export const numberColumn = (field, number = count, more = {}) => column(field, {number, ...more});
 export const nameColumn = (field, more) => column(field, {cell: row => row[field] && name(row[field]), ...more});
+
+/** Only a cluster with access control knows its clients' users. */
+export const userColumn = clients => clients.some(({user}) => user) && nameColumn('user');
 
 export const momentColumn = (field, more) => numberColumn(field, time, {
     cell: row => row[field] || !row.why ? h('span.muted', moment(row[field])) : null,

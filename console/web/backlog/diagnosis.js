@@ -4,11 +4,12 @@ import {path} from '../parts/address.js';
 import {count, duration, rate} from '../parts/format.js';
 import {icon} from '../parts/icons.js';
 import {facts, moment, name, unknown} from '../parts/kit.js';
+import {steady} from '../parts/screen.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 import {actionButton, cureAction} from './actions.js';
 import {toneOf, topicHref} from './cells.js';
-import {sampleOf} from './evidence.js';
+import {oldestOf} from './evidence.js';
 
 function valuesOf(diagnosis) {
     const {queue, inRate, outRate, doneInMillis} = diagnosis;
@@ -44,21 +45,23 @@ const subscriptionsOf = clients => clients.map(client => [client.id, h('code', s
 function evidence({state, topic, queue, since}) {
     const isAbout = (...states) => queue && states.includes(state);
     const client = queue?.client ? h('strong', queue.client) : unknown('noPull');
+    const message = state === 'lost' ? null : steady('oldest', oldestOf(topic, queue)).data?.first;
     return [
+        isAbout('stuck') && message?.shardingKey && [t('diagnosis.blockedKey'), h('strong', name(message.shardingKey))],
         isAbout('stuck', 'uneven', 'tooSlow') && [t('column.client'), client],
         isAbout('nobody') && [t('diagnosis.lastClient'), client],
         isAbout('nobody') && [t('column.lastPullAt'), moment(queue.lastPullAt)],
         topic && [t('column.topic'), name(topic, topicHref(topic))],
         isAbout('stuck', 'uneven', 'lost', 'ahead') && [t('column.queueId'), t('diagnosis.queue', queue)],
-        queue?.diff > 0 && state !== 'lost' && [t('diagnosis.oldest'), oldestMessage(topic, queue)],
+        queue?.diff > 0 && state !== 'lost' && (message || queue.oldestOffset !== null)
+            && [t(state === 'stuck' ? 'diagnosis.unfinished' : 'diagnosis.oldest'), oldestMessage(message, queue)],
         since && [t('column.since'), moment(since)],
     ];
 }
 
-function oldestMessage(topic, queue) {
-    const message = sampleOf(topic, queue, queue.consumerOffset).data?.first;
+function oldestMessage(message, queue) {
     if (!message)
-        return t('diagnosis.offset', {offset: count(queue.consumerOffset)});
+        return t('diagnosis.offset', {offset: count(queue.oldestOffset)});
     return [
         h('.mono', name(message.id || message.offsetId, path`/messages/${message.offsetId}`)),
         h('.row.muted',

@@ -10,9 +10,15 @@ import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 import {nameColumn, numberColumn} from './cells.js';
 
-/** Some messages of a queue from `offset` on; without one, the newest. */
-export const sampleOf = (topic, {broker, queueId}, offset) =>
-    steady('sample', once(withQuery(path`/topics/${topic}/sample`, {broker, queueId, offset})));
+/** Some messages of a queue from an offset or position on; without one, the newest. */
+const sampleOf = (topic, {broker, queueId}, start) =>
+    once(withQuery(path`/topics/${topic}/sample`, {broker, queueId, ...start}));
+
+/** An answer whose `first` is the message that the queue waits for. */
+export function oldestOf(topic, queue) {
+    const {diff, oldestOffset: offset, oldestPosition: position} = queue ?? {};
+    return diff > 0 && (offset ?? position) !== null ? sampleOf(topic, queue, {offset, position}) : {data: {}};
+}
 
 export function showKeys(topic, queue) {
     dialog(() => ({
@@ -35,7 +41,7 @@ export function showKeys(topic, queue) {
 export function showStack(group, client, topic, queue) {
     const title = t('evidence.stackOf', {client});
     dialog(() => {
-        const sample = queue?.diff > 0 ? sampleOf(topic, queue, queue.consumerOffset) : {data: {}};
+        const sample = steady('oldest', oldestOf(topic, queue));
         if (!sample.data && !sample.error)
             return {title, wide: true, body: loading()};
         const messageId = sample.data?.first?.id;

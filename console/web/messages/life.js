@@ -6,7 +6,7 @@
 // A lane is a list of marks {shape, from, to, tone, text, title}; `to` is Infinity for what has not ended.
 
 import {path} from '../parts/address.js';
-import {duration} from '../parts/format.js';
+import {duration, time} from '../parts/format.js';
 import {badge, name} from '../parts/kit.js';
 import {h, svg} from '../parts/view.js';
 import {hasWord, t} from '../parts/words.js';
@@ -19,9 +19,11 @@ const TICK_ROOM = 10, LABEL_ROOM = 7;           // the same: the least that a te
 const BAR_LABEL_ROOM = 2;
 const BARS_WITH_TEXT_MAX = 20;                  // of one lane
 const MIDDLE = 30;                              // pixels from the top of a lane
-const TONES = {finished: 'good', passed: 'good', delivered: 'info', waiting: 'warn', retrying: 'warn', dead: 'bad'};
-const WORST_FIRST = ['dead', 'retrying', 'waiting', 'delivered', 'finished', 'passed', 'filtered', 'unknown'];
-const UNDER_WAY = ['retrying', 'waiting', 'delivered'];
+const TONES = {finished: 'good', delivered: 'info', resent: 'info', waiting: 'warn', retrying: 'warn', reset: 'warn',
+    dead: 'bad', skipped: 'bad', discarded: 'bad'};
+const WORST_FIRST = ['dead', 'skipped', 'discarded', 'reset', 'retrying', 'waiting', 'delivered', 'resent', 'finished',
+    'passed', 'filtered', 'unknown'];
+export const UNDER_WAY = ['retrying', 'waiting', 'delivered'];
 
 // ---- words ----
 
@@ -32,7 +34,9 @@ const codeOf = words => CODES.get(words) ?? words;
 export const eventName = ({event}) => t(`event.${codeOf(event)}`);
 export const resultName = result => hasWord(`handled.${codeOf(result)}`) ? t(`handled.${codeOf(result)}`) : result;
 export const fateBadge = ({state}) => badge(TONES[state] ?? 'plain', t(`fate.${state}`));
-export const fateReason = ({reason, ahead}) => t(`reason.${reason}`, {n: ahead});
+const periodOf = ({since, until}) => until && [...new Set([since, until].map(time))].join(' – ');
+export const fateReason = group => [t(`reason.${group.reason}`, {n: group.ahead}), periodOf(group)]
+    .filter(Boolean).join(' · ');
 export const worstFirst = groups =>
     groups.toSorted((a, b) => WORST_FIRST.indexOf(a.state) - WORST_FIRST.indexOf(b.state));
 export const lasting = ms => ms === 0 ? `< ${duration(1)}` : duration(ms);
@@ -129,8 +133,8 @@ function groupLane(group, events, visibleAt) {
         key: group.group, title: name(group.group, path`/groups/${group.group}`),
         who: only(events, 'delivered', 'filtered').at(-1)?.who || only(events, 'handled').at(-1)?.who,
         marks: withWaits(marks, visibleAt, UNDER_WAY.includes(group.state)),
-        end: [fateBadge(group), h('small', group.reason === 'behind' ? t('life.ahead', {n: group.ahead})
-            : group.attempts > 0 && t('life.attempts', {n: group.attempts}))],
+        end: [h('span', {title: fateReason(group)}, fateBadge(group)), h('small', group.reason === 'behind'
+            ? t('life.ahead', {n: group.ahead}) : group.attempts > 0 && t('life.attempts', {n: group.attempts}))],
     };
 }
 

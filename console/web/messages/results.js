@@ -6,7 +6,8 @@ import {dialog} from '../parts/dialog.js';
 import {SECOND, bytes, count, exactTime, shortTime, time} from '../parts/format.js';
 import {icon} from '../parts/icons.js';
 import {
-    badge, button, card, empty, facts, failure, field as labelled, loading, name, notice, ready, unknown,
+    badge, button, card, empty, facts, failure, field as labelled, loading, name, notice, ready, tag as tagged,
+    unknown,
 } from '../parts/kit.js';
 import {openPlan} from '../parts/plan.js';
 import {once, redraw, remember} from '../parts/screen.js';
@@ -17,12 +18,14 @@ import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 import {fromBase64, hex} from './body.js';
 import {Search} from './search.js';
-import {OFFSETS_SHOWN, queueTerms, readTerms, withOffsets, withPhraseAsText, withRange} from './terms.js';
+import {OFFSETS_SHOWN, periodOf, queueTerms, readTerms, withOffsets, withPhraseAsText, withRange} from './terms.js';
 
 const BARS = 48;
 const CHARACTERS_BEFORE_MATCH = 14;
 const SUGGESTED_TOPICS = 200;
 const DEAD_PREFIX = '%DLQ%';
+const ALL_TOPICS = '*';
+const TIMER_TOPICS = ['rmq_sys_wheel_timer', 'SCHEDULE_TOPIC_XXXX'];
 
 let round = 0;
 
@@ -84,15 +87,16 @@ export function searching({source = '/messages', fixed, tails}, draw) {
 // Bodies are searched topic by topic. Those with the newest messages are suggested.
 function topicChooser(text) {
     const topics = once(withQuery('/topics', {sort: '-lastMessageAt', fields: 'messages', limit: SUGGESTED_TOPICS}));
+    const choose = topic => setQuery({q: `topic:${topic} ${query('q')}`});
     const onsubmit = event => {
         event.preventDefault();
-        setQuery({q: `topic:${event.currentTarget.elements.topic.value.trim()} ${query('q')}`});
+        choose(event.currentTarget.elements.topic.value.trim());
     };
     return notice('info', h('form.row.offer.topic-chooser', {onsubmit}, text, h('.actions',
         h('input', {name: 'topic', list: 'topics', required: true, autocomplete: 'off', spellcheck: 'false',
             placeholder: t('column.topic'), 'aria-label': t('column.topic')}),
         h('datalist', {id: 'topics'}, topics.data?.rows.map(row => h('option', {value: row.name}))),
-        button(t('find.inTopic'), null, {submit: true}))));
+        button(t('find.inTopic'), null, {submit: true}), button(t('find.inAllTopics'), () => choose(ALL_TOPICS)))));
 }
 
 export function missingNotice(missing) {
@@ -134,7 +138,7 @@ const addressOf = (row, {charset}) => withQuery(path`/messages/${row.offsetMsgId
 const previewOf = ({preview, previewBase64}) => preview ?? (previewBase64 && hex(fromBase64(previewBase64)));
 
 // Ids of one sender differ at their end.
-const shortId = id => id.length > 18 ? `${id.slice(0, 4)}…${id.slice(-12)}` : id;
+export const shortId = id => id.length > 18 ? `${id.slice(0, 4)}…${id.slice(-12)}` : id;
 
 // The server's excerpt has the match in its middle, which a narrow column would cut off.
 function excerptCell(excerpt, {text, field}) {
@@ -159,14 +163,15 @@ function columnsOf(parameters, more) {
     const others = [
         {field: 'msgId', title: t('message.id'),
             cell: row => h('a.mono', {href: addressOf(row, parameters), title: row.msgId}, shortId(row.msgId))},
-        !parameters.topic && label('storedIn', t('column.topic')),
+        (parameters.topic ?? ALL_TOPICS) === ALL_TOPICS && {...label('storedIn', t('column.topic')), minor: false},
         label('tags', t('message.tag')),
         label('keys', t('message.keys')),
         ...more ?? [{field: 'size', title: t('message.size'), number: bytes, minor: true}],
     ];
     return [
         {field: 'storeTimestamp', title: t('message.stored'), text: row => exactTime(row.storeTimestamp),
-            cell: row => h('time', stamp(row.storeTimestamp))},
+            cell: row => h('.inline', h('time', stamp(row.storeTimestamp)),
+                TIMER_TOPICS.includes(row.storedIn) && tagged(t('message.isTimer')))},
         {field: 'queueId', title: t('column.queueId'), value: queueOf, cell: row => name(queueOf(row)),
             minor: inBodies},
         {field: 'queueOffset', title: t('message.offset'), number: true, minor: inBodies},
@@ -188,8 +193,9 @@ function progress(search) {
     if (search.tails)
         return h('.row', badge('good', t('shell.live')),
             t(skipped ? 'find.tailSkipped' : 'find.tailing', {n: skipped}), passedOver);
-    return h('.row.progress', bar(next ? covered / (covered + left) : 1),
-        t(method === 'scan' && search.isComplete ? 'find.searchedAll' : `covered.${method}`,
+    return h('.row.progress', bar(next ? covered / (covered + Math.max(left, 1)) : 1),
+        t(next && left === 0 ? 'find.mayBeMore'
+            : method === 'scan' && search.isComplete ? 'find.searchedAll' : `covered.${method}`,
             {covered, total: covered + left}),
         passedOver,
         next && h('.actions', running ? button(t('find.stop'), () => search.stop(), {kind: 'small', icon: 'pause'})
@@ -213,7 +219,7 @@ function nothingFound(search) {
         empty(t(search.isComplete ? 'find.nothing' : 'find.nothingYet')),
         h('.columns.nothing',
             h('div', h('h3', t('find.searched')), facts([
-                [t('column.topic'), topic ?? t('find.allTopics')],
+                [t('column.topic'), topic && topic !== ALL_TOPICS ? topic : t('find.allTopics')],
                 key && [t('find.idOrKey'), h('code', key)],
                 ...Object.entries({text, field, sql})
                     .map(([code, value]) => value && [t(`find.${code}`), h('code', value)]),
@@ -236,7 +242,8 @@ function commandOf({topic, key, text, field, sql, tag, broker, queueId, minOffse
     const named = {key, text, field, sql, tag, brokerName: broker, queueId, since: from, until: to, charset};
     const options = Object.entries(named)
         .filter(([, value]) => value !== undefined).map(([option, value]) => `--${option} ${shellWord(value)}`);
-    return topic && minOffset === undefined && [command`message find ${topic}`, ...options].join(' ');
+    const verb = topic && topic !== ALL_TOPICS ? command`message find ${topic}` : command`message find --all-topics`;
+    return minOffset === undefined && [verb, ...options].join(' ');
 }
 
 function offsetPager({minOffset, maxOffset}) {
@@ -255,16 +262,29 @@ function exportButton(search, text, rows) {
         {icon: 'download', refused: running || (!session.seesBodies && t('why.noBodies'))});
 }
 
-/** Dead letters go back to their group alone; any other message is sent again to its topic. */
-export function resendButton(rows) {
+/** Dead letters go back to their group alone, or are discarded; any other message is sent again to its topic. */
+export function resendButtons(rows) {
     const [{storedIn}] = rows, ids = rows.map(row => row.offsetMsgId);
     const options = reason => ({icon: 'send', refused: needs('operator') || reason});
     if (storedIn.startsWith(DEAD_PREFIX) && rows.every(row => row.storedIn === storedIn)) {
         const group = storedIn.slice(DEAD_PREFIX.length);
-        return button(t('dead.resend'), () => openPlan('resendDeadLetters', {group, ids}), options());
+        // Whoever picks only letters that no longer wait means to resend them again. The preview warns of that.
+        const again = rows.every(({state}) => state === 'resent' || state === 'discarded') || undefined;
+        const open = (action, more) => () => openPlan(action, {group, ids, ...more}, {onApplied: searchAgain});
+        return [button(t('dead.resend'), open('resendDeadLetters', {again}), options()),
+            button(t('dead.discard'), open('discardDeadLetters'), {refused: needs('admin')})];
     }
     return button(t('action.sendAgain'), () => openPlan('sendAgain', {id: ids[0]}, {onApplied: searchAgain}),
         options(rows.length > 1 ? t('find.oneAtATime') : storedIn !== rows[0].topic && t('message.isRetry')));
+}
+
+// A replay takes the conditions of the search, so it also covers hits that are not shown yet. It takes no offsets.
+function replayButton({parameters, page, tails}) {
+    const {topic, key, minOffset} = parameters;
+    const why = !topic || topic === ALL_TOPICS ? t('find.replayInTopic') : minOffset >= 0 && t('find.replayByKey');
+    const args = () => page.method === 'offsetId' ? {topic, id: key} : {...parameters, period: periodOf(query('q'))};
+    return !tails && !topic?.startsWith(DEAD_PREFIX) && button(t('action.replayMessages'),
+        () => openPlan('replayMessages', args()), {icon: 'undo', refused: needs('operator') || why});
 }
 
 // The progress stands above the rows, so that new hits do not push Stop out of sight.
@@ -276,8 +296,8 @@ export function messageTable(search, {columns, actions} = {}) {
         href: row => addressOf(row, parameters),
         sort: parameters.minOffset >= 0 && !page.next ? 'queueOffset' : '-storeTimestamp',
         columns: columnsOf(parameters, columns), command: commandOf(parameters),
-        selection: ticked => [resendButton(ticked), exportButton(search, t('find.exportSelected'), ticked)],
-        actions: [offsetPager(parameters), rows.length > 0 && [actions, exportAll]],
+        selection: ticked => [resendButtons(ticked), exportButton(search, t('find.exportSelected'), ticked)],
+        actions: [offsetPager(parameters), rows.length > 0 && [actions, replayButton(search), exportAll]],
         above: () => page.why !== 'noSuchTopic' && h('.search-status', progress(search)), empty: nothingFound(search),
     });
 }

@@ -59,6 +59,10 @@ export function readTerms(text) {
 const replacing = (text, terms, ...added) =>
     [...wordsOf(text).filter(({term}) => !terms.includes(term)).map(({word}) => word), ...added].join(' ');
 
+/** The range of time as it was typed. By it a replay knows that `after:10m` is the same search a minute later. */
+export const periodOf = text =>
+    wordsOf(text).filter(({term}) => term === 'after' || term === 'before').map(({word}) => word).sort().join(' ');
+
 /** The same text for another range of time. */
 export function withRange(text, from, to) {
     const written = ms => exactTime(ms).replace(' ', 'T');

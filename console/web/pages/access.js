@@ -1,11 +1,13 @@
 // Access: the brokers' users, and the rules of users and roles. What several broker groups agree on is one row.
 
-import {missingBrokers} from '../backlog/cells.js';
-import {query, withQuery} from '../parts/address.js';
+import {column, missingBrokers, momentColumn, nameColumn} from '../backlog/cells.js';
+import {path, query, withQuery} from '../parts/address.js';
+import {dialog} from '../parts/dialog.js';
 import {badge, button, empty, filter, heading, menu, name, notice, ready, tag} from '../parts/kit.js';
 import {openPlan} from '../parts/plan.js';
 import {live} from '../parts/screen.js';
 import {needs} from '../parts/session.js';
+import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
@@ -43,16 +45,36 @@ function listColumn(field, title, ifEmpty = '–') {
     return {field, title, value, cell};
 }
 
+/** @param {string} user */
+function showConnections(user) {
+    /** @param {{rows: object[], error: ?string}} list */
+    const draw = ({rows, error}) => [
+        error && notice('warn', h('strong', t('access.connectionsPartial')), h('p.muted', error)),
+        table({
+            id: 'connections', rows, sort: 'address', command: command`user connections ${user}`,
+            title: t('access.connectionCount', {n: rows.length}),
+            empty: empty(t(error ? 'why.partial' : 'access.noConnections'), null, {icon: 'client'}),
+            columns: [column('address'), nameColumn('id', {grow: true}), column('protocol'), nameColumn('broker'),
+                column('replica'), momentColumn('lastRequestAt')],
+        }),
+    ];
+    dialog(() => ({
+        title: t('access.connectionsOf', {user}), wide: true,
+        body: ready(live(path`/accounts/users/${user}/connections`), draw),
+    }));
+}
+
 /**
  * @param {Joined} row
  * @param {Record<string, object>} plans the arguments of each action
+ * @param {object[]} first items that change nothing
  */
-function actionMenu({isOwn}, plans) {
+function actionMenu({isOwn}, plans, first = []) {
     const items = Object.entries(plans).map(([action, args]) => ({
         text: t(`action.${action}`), run: () => openPlan(action, args),
         danger: action.startsWith('delete'), refused: isOwn && t('access.ownUser'),
     }));
-    return menu(null, items, {kind: 'quiet small'});
+    return menu(null, [...first, ...items], {kind: 'quiet small'});
 }
 
 const userColumns = () => [
@@ -67,7 +89,7 @@ const userColumns = () => [
         changeUser: {user: row.name, settings: {userType: row.userType, userStatus: row.userStatus, roles: row.roles}},
         setRule: {subject: `User:${row.name}`},
         deleteUser: {user: row.name},
-    })},
+    }, [{text: t('access.connections'), run: () => showConnections(row.name)}])},
 ];
 
 /** @param {Rule} row */
@@ -112,7 +134,7 @@ export default function accessPage() {
         heading({title: t('nav.access'), parent: null, beside: null, subtitle: t('access.subtitle'), actions}),
         refused ? notice('plain', refused) : [
             h('.row', filter(t('access.filter'))),
-            accountTable('users', {sort: 'name', command: 'mqadmin listUser', columns: userColumns()}),
+            accountTable('users', {sort: 'name', command: 'mqadmin user list', columns: userColumns()}),
             accountTable('rules', {sort: 'subject', command: 'mqadmin listAcl', columns: ruleColumns()}),
         ],
     ];

@@ -67,7 +67,7 @@ function replication({brokers}) {
 }
 
 const groupsTable = brokers => table({
-    id: 'brokers', title: t('cluster.groups'), rows: brokers, key: group => group.name, command: command`clusterList`,
+    id: 'brokers', title: t('cluster.groups'), rows: brokers, key: group => group.name, command: command`cluster list`,
     open: group => setQuery({broker: group.name}),
     columns: [
         named('name'),

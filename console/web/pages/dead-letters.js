@@ -1,5 +1,6 @@
 // What has failed again and again: the groups that have dead letters, and with ?group= those of one.
 
+import {lettersHref} from '../backlog/cells.js';
 import {resultName} from '../messages/life.js';
 import {messageTable, missingNotice, searchAgain, searchField, searching} from '../messages/results.js';
 import {withRange} from '../messages/terms.js';
@@ -7,7 +8,7 @@ import {path, query, setQuery, withQuery} from '../parts/address.js';
 import {curve} from '../parts/curve.js';
 import {count, time} from '../parts/format.js';
 import {historyCard} from '../parts/history.js';
-import {badge, button, card, empty, figures, filter, heading, moment, name, ready, tag, unknown} from '../parts/kit.js';
+import {badge, button, card, empty, figures, filter, heading, moment, name, ready, unknown} from '../parts/kit.js';
 import {openPlan} from '../parts/plan.js';
 import {live, steady} from '../parts/screen.js';
 import {needs} from '../parts/session.js';
@@ -15,24 +16,30 @@ import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
-// The resend plan takes only these filters. Hits of any other filter must be ticked, or it would resend too much.
+// The plans take only these filters. Hits of any other filter must be ticked, or a plan would take too much.
 const RESEND_FILTERS = ['tag', 'key', 'from', 'to', 'broker', 'queueId'];
 
-const addressOf = ({group}) => withQuery('/dead-letters', {group});
+const TONES = {waiting: 'warn', resent: 'good', discarded: 'plain', unknown: 'plain'};
+
+const addressOf = ({group}) => lettersHref(group);
 const none = () => empty(t('dead.none'), t('dead.meaning'), {icon: 'deadLetters'});
 
 export default function deadLettersPage() {
     return query('group') ? lettersOf(query('group')) : allGroups();
 }
 
-function resendButton(text, args, {unsent}, options) {
-    return button(text, () => openPlan('resendDeadLetters', args, {onApplied: searchAgain}),
-        {...options, refused: needs('operator') || (unsent === 0 && t('dead.allResent'))});
+// `which` is 'All' or 'Matching'.
+function planButtons(which, args, {unsent}, kind) {
+    const open = action => () => openPlan(action, args, {onApplied: searchAgain});
+    const refused = role => needs(role) || (unsent === 0 && t('dead.noneWaits'));
+    return [
+        button(t(`resend.${which}`), open('resendDeadLetters'), {kind, refused: refused('operator')}),
+        button(t(`discard.${which}`), open('discardDeadLetters'), {kind, refused: refused('admin')}),
+    ];
 }
 
-const resentMark = ({resent, resentAt, resentUnknown}) => resent
-    ? h('.inline', tag(t('dead.resent')), resentAt && moment(resentAt))
-    : resentUnknown && h('span.muted', t('dead.resentUnknown'));
+const stateCell = ({state, resentAt}) =>
+    h('span', {title: resentAt && time(resentAt)}, badge(TONES[state], t(`letter.${state}`)));
 
 // ---- all groups ----
 
@@ -60,7 +67,7 @@ function groupTable({rows, total}) {
             {field: 'unsent', title: t('dead.unsent'), hint: t('dead.unsentHint'), number: true},
             when('firstAt', t('dead.first')),
             when('lastAt', t('dead.last')),
-            {cell: row => h('.actions', resendButton(t('dead.resendAll'), {group: row.group}, row, {kind: 'small'}))},
+            {cell: row => h('.actions', planButtons('All', {group: row.group}, row, 'small'))},
         ],
     });
 }
@@ -71,7 +78,7 @@ function lettersOf(group) {
     const answer = live(path`/dead-letters/${group}`);
     const actions = answer.data && [
         h('a.button', {href: path`/groups/${group}`}, t('dead.openGroup')),
-        resendButton(t('dead.resendAll'), {group}, answer.data, {icon: 'send'}),
+        planButtons('All', {group}, answer.data),
     ];
     const where = {source: path`/dead-letters/${group}/messages`, fixed: {topic: `%DLQ%${group}`}};
     return [
@@ -114,14 +121,14 @@ function letterTable(search, sums) {
             isStale && button(t('dead.showNew'), searchAgain, {icon: 'up'}),
             names.length > 0 && names.every(each => RESEND_FILTERS.includes(each))
                 && search.page.method !== 'offsetId'
-                && resendButton(t('dead.resendMatching'), {...filters, group: sums.group}, sums, {icon: 'send'}),
+                && planButtons('Matching', {...filters, group: sums.group}, sums),
         ],
         columns: [
+            {field: 'state', title: t('column.state'), cell: stateCell},
             {field: 'topic', title: t('message.firstTopic'), cell: row => name(row.topic)},
             {field: 'reconsumeTimes', title: t('dead.tries'), number: true},
             {field: 'lastError', title: t('dead.lastError'), hint: t('dead.lastErrorHint'),
                 value: row => row.lastError?.result, cell: lastError},
-            search.rows.some(row => row.resent || row.resentUnknown) && {field: 'resent', cell: resentMark},
         ],
     });
 }

@@ -8,11 +8,12 @@ import {relayProgress} from '../backlog/relays.js';
 import {path} from '../parts/address.js';
 import {count, rate} from '../parts/format.js';
 import {historyCard} from '../parts/history.js';
-import {empty, figures, heading, menu, name, ready} from '../parts/kit.js';
+import {empty, figures, heading, link, menu, name, notice, ready} from '../parts/kit.js';
 import {live} from '../parts/screen.js';
 import {session} from '../parts/session.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
+import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
 const {column, nameColumn} = cells;
@@ -27,6 +28,8 @@ export default function groupPage({name: group}) {
         ready(answer, row => [
             cells.missingBrokers(readings.data?.missing),
             diagnosisCard(row, clients.data?.rows ?? []),
+            row.deadLettersWaiting > 0 && notice('warn', h('.row', t('dead.wait', {n: row.deadLettersWaiting}),
+                h('.actions', link(cells.lettersHref(group), t('dead.show'))))),
             readings.data?.rows.filter(({state}) => state === 'relayed').map(({topic}) => relayProgress(topic, group)),
             figures([
                 ...cells.flowFigures(row),
@@ -61,6 +64,7 @@ function clientTable(group, {rows, missing}) {
         command: command`consumerConnection -g ${group}`,
         columns: [
             nameColumn('id', {grow: true}),
+            cells.userColumn(rows),
             column('address'),
             column('language', {minor: true}),
             column('version', {minor: true}),

@@ -26,7 +26,7 @@ export default function groupsPage() {
             selection: groups => groupsActions(groups.map(group => group.name)).map(action => actionButton(action)),
             empty: Object.values(filters).some(Boolean) ? empty(t('groups.noMatch'))
                 : empty(t('groups.none'), t('groups.noneHint'), {icon: 'groups'}),
-            command: 'mqadmin backlog',
+            command: 'mqadmin group lag',
             columns: columns(),
         }),
     ];
@@ -42,7 +42,8 @@ function columns() {
         numberColumn('topics', count, {minor: true}),
         ...cells.flowColumns(t('hint.lag')),
         numberColumn('retries', count, {hint: t('hint.retries'), minor: true}),
-        numberColumn('deadLetters', count, {cell: group => h('span.muted', cells.deadLetters(group))}),
+        numberColumn('deadLetters', count, {field: 'deadLettersWaiting', hint: t('dead.unsentHint'),
+            cell: group => h('span.muted', cells.deadLetters(group))}),
         {cell: group => menu(null, groupActions(group), {kind: 'quiet small'})},
     ];
 }

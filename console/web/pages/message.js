@@ -1,8 +1,10 @@
 // One message: what has happened to it, what each group has made of it, and what is in it.
 
 import {bodyCard, partStarts} from '../messages/body.js';
-import {eventName, fateBadge, fateReason, lasting, lifeDrawing, resultName, worstFirst} from '../messages/life.js';
-import {resendButton, stamp} from '../messages/results.js';
+import {
+    UNDER_WAY, eventName, fateBadge, fateReason, lasting, lifeDrawing, resultName, worstFirst,
+} from '../messages/life.js';
+import {resendButtons, stamp} from '../messages/results.js';
 import {queueAddress} from '../messages/terms.js';
 import {path, query, setQuery, withQuery} from '../parts/address.js';
 import {exactTime} from '../parts/format.js';
@@ -13,7 +15,7 @@ import {needs} from '../parts/session.js';
 import {command} from '../parts/table-text.js';
 import {table} from '../parts/table.js';
 import {h} from '../parts/view.js';
-import {t} from '../parts/words.js';
+import {hasWord, t} from '../parts/words.js';
 
 const EARLIER_SHOWN = 5;        // messages before this one, in the list that its place leads to
 const LIVE_MAX_BYTES = 65536;   // each look at a life has the brokers read all copies of the message
@@ -30,11 +32,19 @@ export default function messagePage({id}) {
         heading({
             title: message?.msgId ?? id, parent: ['/messages', t('nav.messages')],
             subtitle: message && subtitleOf(message),
-            actions: message && [charsetChoice(message, named), resendButton([message])],
+            actions: message && [charsetChoice(message, named), resendButtons([message])],
         }),
+        message && keyNotice(id, message, topic),
         ready(answer, details),
         answer.error && h('p', link(withQuery('/messages', {q: id}), t('palette.findMessage', {q: id}))),
     ];
+}
+
+// The address may have a key instead of an id, and several messages may share that.
+function keyNotice(key, {keys}, topic) {
+    const all = withQuery('/messages', {q: [topic && `topic:${topic}`, `key:"${key}"`].filter(Boolean).join(' ')});
+    return keys.split(' ').includes(key) && notice('plain', h('.row', t('message.byKey', {key}),
+        h('.actions', link(all, t('message.allWithKey')))));
 }
 
 // A search or the address may name any other charset.
@@ -57,7 +67,7 @@ function subtitleOf(message) {
 function details(message) {
     const ask = message.storedSize > LIVE_MAX_BYTES ? once : live;
     const life = ask(withQuery(path`/messages/${message.offsetMsgId}/life`, {traceTopic: query('traceTopic')}));
-    const verb = command`messageLife -i ${message.offsetMsgId}`;
+    const verb = command`message describe ${message.offsetMsgId}`;
     const tab = (id, title, draw) => ({id, title, draw});
     return [
         card({title: t('life.title'), flush: true}, ready(life, told => [lifeDrawing(told), remarks(told)])),
@@ -100,10 +110,16 @@ function aboutCards(message) {
 }
 
 // A client is given the original if that is still there: a dead letter is of a topic that it does not know.
-function groupTable({events, groups}, message, verb) {
+function groupTable({events, groups, topic, msgId}, message, verb) {
     const id = (events.find(({event, group}) => event === 'stored' && !group) ?? message).offsetMsgId;
-    const deliver = ({group}) => button(t('action.deliverMessage'),
-        () => openPlan('deliverMessage', {id, group}), {kind: 'small', refused: needs('operator')});
+    const planButton = (text, action, args) =>
+        button(t(text), () => openPlan(action, args), {kind: 'small', refused: needs('operator')});
+    const remedies = ({group, state}) => [
+        UNDER_WAY.includes(state) ? planButton('life.skip', 'skipMessage', {group, topic, id: msgId})
+            : ['dead', 'skipped'].includes(state) ? planButton('dead.resend', 'resendDeadLetters', {group, key: msgId})
+                : planButton('life.replay', 'replayMessages', {group, topic, id: msgId}),
+        planButton('action.deliverMessage', 'deliverMessage', {id, group}),
+    ];
     return table({
         id: 'fates', title: t('life.perGroup'), rows: worstFirst(groups), key: row => row.group, command: verb,
         columns: [
@@ -111,7 +127,7 @@ function groupTable({events, groups}, message, verb) {
             {field: 'state', title: t('column.state'), cell: fateBadge},
             {field: 'attempts', title: t('dead.tries'), hint: t('life.atLeast'), number: true},
             {field: 'reason', title: t('life.how'), value: fateReason, grow: true},
-            {cell: row => h('.actions', deliver(row))},
+            {cell: row => h('.actions', remedies(row))},
         ],
     });
 }
@@ -124,6 +140,7 @@ function particulars(event) {
         event.attempt > 0 && t('life.attemptNumber', event),
         event.dueTime > 0 && t('life.due', {time: stamp(event.dueTime)}),
         result && resultName(result),
+        hasWord(`letter.${event.letter}`) && t(`letter.${event.letter}`),
         took >= 0 && lasting(took),
     ].filter(Boolean).join(' · ');
 }

@@ -79,7 +79,7 @@ function problemTable() {
         href: problem => problem.link,
         footer: false,
         empty: h('.good', empty(t('overview.allFine'), t('overview.allFineHint'), {icon: 'good'})),
-        command: 'mqadmin backlog',
+        command: 'mqadmin group lag',
         columns: [
             column('what', {cell: what, text: kindOf}),
             column('where', {cell: where, text: problem => placesOf(problem).join(' ')}),

@@ -45,7 +45,7 @@ function quotaTable({rows, missing}) {
     return [
         missingBrokers(missing),
         table({
-            id: 'quotas', rows, key: keyOf, sort: 'subject', command: 'mqadmin listQuota',
+            id: 'quotas', rows, key: keyOf, sort: 'subject', command: 'mqadmin quota list',
             empty: empty(t(missing.length ? 'why.partial' : 'quotas.none'), t('quotas.meaning'), {icon: 'quotas'}),
             columns: [
                 {field: 'subject', title: t('arg.subject'), grow: true, cell: subjectCell},

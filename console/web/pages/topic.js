@@ -1,10 +1,11 @@
-// One topic: who consumes it and how far they are, its queues, messages, senders, route and settings.
+// One topic: who consumes it and how far they are, its queues, its stored and waiting messages, senders and settings.
 
 import {actionButton, keysAction, topicActions, topicSettings} from '../backlog/actions.js';
 import * as cells from '../backlog/cells.js';
 import {liveReadings, readingCards} from '../backlog/readings.js';
 import {topicMessages} from '../messages/results.js';
 import {queueAddress} from '../messages/terms.js';
+import {timerTable, transactionTable} from '../messages/waiting.js';
 import {relayProgress} from '../backlog/relays.js';
 import {path} from '../parts/address.js';
 import {bar} from '../parts/curve.js';
@@ -18,7 +19,10 @@ import {h} from '../parts/view.js';
 import {t} from '../parts/words.js';
 
 const {column, missingBrokers, momentColumn, nameColumn, numberColumn} = cells;
-const TABS = {consumers, queues, messages: topicMessages, clients, route, settings};
+const TABS = {
+    consumers, queues, messages: topicMessages, timers: timerTable, transactions: transactionTable, clients, route,
+    settings,
+};
 const PERM_READ_WRITE = 6;
 
 export default function topicPage({name: topic}) {
@@ -74,7 +78,7 @@ function queues(topic) {
             source: [path`/topics/${topic}/queues`],
             key: queue => `${queue.broker} ${queue.queueId}`,
             above: list => missingBrokers(list.missing),
-            command: command`topicStatus -t ${topic}`,
+            command: command`topic status ${topic}`,
             columns: [
                 nameColumn('broker'),
                 numberColumn('queueId', String,
@@ -114,6 +118,7 @@ function clients(topic) {
             columns: [
                 column('id', {cell: id, grow: true}),
                 nameColumn('group', {title: t('topic.producerGroup')}),
+                cells.userColumn(rows),
                 ...['address', 'language', 'version'].map(field => column(field)),
             ],
         }),
@@ -127,7 +132,7 @@ function route(topic) {
         id: 'route',
         title: t('topic.route'),
         rows,
-        command: command`topicRoute -t ${topic} -l`,
+        command: command`topic route ${topic} --list`,
         columns: [
             nameColumn('broker'),
             column('leader', {value: addresses(true)}),

@@ -168,6 +168,19 @@ function propertiesOf(text) {
     return properties.size > 0 ? Object.fromEntries(properties) : null;
 }
 
+const CONDITIONS = {id: 'message.id', key: 'find.idOrKey', text: 'find.text', field: 'find.field', sql: 'find.sql',
+    tag: 'message.tag', charset: 'find.charset', from: 'find.after', to: 'find.before'};
+const SUGGESTED_GROUPS = 50;
+
+const conditionsOf = args => Object.entries(CONDITIONS).map(([name, key]) =>
+    name in args && [t(key), h('code', name === 'from' || name === 'to' ? time(args[name]) : args[name])]);
+
+const groupField = ({topic, group}) => [
+    input('group', group, {list: 'groups'}),
+    h('datalist', {id: 'groups'}, once(path`/topics/${topic}/groups?limit=${SUGGESTED_GROUPS}`).data?.rows
+        .map(row => h('option', {value: row.group}))),
+];
+
 export const FORMS = {
     createUser: {
         fields: (args, given) => [!given.user && input('user', args.user), userFields('password', args, given)],
@@ -265,6 +278,14 @@ export const FORMS = {
     deliverMessage: {       // id group
         fields: args => ready(once(path`/groups/${args.group}/clients`), ({rows}) => rows.length > 0
             ? select('client', args.client, rows.map(({id}) => [id, id])) : h('p', t('message.noClients'))),
+    },
+    replayMessages: {       // topic [group] and the parameters of a search
+        fields: (args, given) => [
+            facts(conditionsOf(args)),
+            !given.group && groupField(args),
+            check('again', args.again),
+        ],
+        read: ({group, again}, args) => ({group: group ?? args.group, again: Boolean(again)}),
     },
     resetOffset: {          // group [topic]
         fields: args => [

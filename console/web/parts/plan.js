@@ -4,11 +4,12 @@
 //
 // with what they know. These need no more than that; for the others see forms.js:
 //
-//     skipBacklog {group [topic]}                  skipMessage {group, topic, broker, queueId [offset]}
+//     skipBacklog {group [topic]}                  skipMessage {group, id | topic broker queueId [offset]}
 //     deleteTopics {topics: [...]}                 pauseGroup, resumeGroup, deleteGroups {group | groups: [...]}
 //     handOver {broker [to]}                       stopWriting, resumeWriting {broker}
 //     pauseRelay, foldRelay, cancelRelay {target}  undo {change}
 //     deleteQuota {subject [broker]}               deleteUser {user}, deleteRule {subject, rule}
+//     cancelTimers {topic, id | key}               resumeTransaction, commitTransaction, rollbackTransaction {id}
 //
 // The words of an action are `action.NAME`, its title, and `explain.NAME`; its button may have `effect.NAME`.
 
@@ -83,7 +84,13 @@ const apply = state => attempt(state, async () => {
 
 // ---- stages ----
 
-const explanation = ({action}) => hasWord(`explain.${action}`) && h('p.muted', t(`explain.${action}`));
+// RocketMQ and earlier releases skip a message by moving the offset, and make no dead letter.
+function explanation({action, plan}) {
+    const onlyPasses = action === 'skipMessage' && plan?.steps[0]?.kind === 'offset';
+    const key = onlyPasses ? 'explain.passMessage' : `explain.${action}`;
+    return hasWord(key) && h('p.muted', t(key));
+}
+
 const whileBusy = state => state.busy && t('plan.busy');
 
 function formStage(state, close) {

@@ -1,6 +1,6 @@
 // What a plan will do or has done: its sums, its warnings, and a row for each step.
 
-import {count} from './format.js';
+import {count, time} from './format.js';
 import {badge, facts, figures, name, notice} from './kit.js';
 import {explained} from './refusals.js';
 import {table} from './table.js';
@@ -11,14 +11,26 @@ const TONES = {done: 'good', unchanged: 'plain', notTried: 'plain', refused: 'ba
     following: 'warn'};
 // Warnings without a danger in them, and those that still matter next to a result.
 const REMARKS = ['newGroup', 'clientsOnline', 'differsNow', 'keepsOrder', 'retires', 'queueByQueue', 'groupFollows',
-    'batchQueue', 'delayed'];
+    'batchQueue', 'delayed', 'lettersSettled', 'replayedBefore'];
 const AFTERWARDS = ['notConsumed', 'moreLetters', 'groupDown', 'notRecorded', 'differsNow', 'notReadBack',
     'nameserverNotTold', 'keepsOrder', 'retires', 'readTarget', 'subjectMissing', 'pausesSends', 'orderNotTold',
-    'staysDeleted', 'readQueuesStay', 'offsetsStay', 'groupFollows', 'delayed'];
+    'staysDeleted', 'readQueuesStay', 'offsetsStay', 'groupFollows', 'delayed', 'stillRunning', 'batchWaits',
+    'lettersPassedOver', 'messagesPassedOver'];
 const DELETIONS_SHOWN = 20;
 const OWN_TITLES = {
     letters: {before: 'dead.fromOffset', after: 'dead.toOffset'},
+    discardLetters: {before: 'dead.fromOffset', after: 'dead.toOffset'},
     message: {after: 'message.offsetId'},
+    timer: {subject: 'message.offsetId'},
+    transaction: {group: 'topic.producerGroup'},
+    user: {subject: 'arg.account'},
+    rule: {subject: 'arg.account'},
+};
+// Each step of these kinds is about one message, and its values have that message's state.
+const STATE_TEXTS = {
+    skip: value => t(`fate.${value.state}`),
+    timer: value => value ? t('life.due', {time: time(value.dueMs)}) : t('waiting.cancelled'),
+    transaction: ({state}) => t(hasWord(`transaction.${state}`) ? `transaction.${state}` : 'fate.unknown'),
 };
 const NAMES = ['topic', 'group', 'subject', 'broker'];
 
@@ -46,8 +58,7 @@ const userText = ({userType, userStatus, roles}, hasNewPassword) =>
     [t(`access.${userType}`), t(`access.${userStatus}`), roles.join(', '), hasNewPassword && t('arg.newPassword')]
         .filter(Boolean).join(' · ');
 
-const labelOf = (field, {kind}) =>
-    t(field === 'subject' && ['user', 'rule'].includes(kind) ? 'arg.account' : `arg.${field}`);
+const labelOf = (field, {kind}) => t(OWN_TITLES[kind]?.[field] ?? `arg.${field}`);
 
 // Of settings, those that differ from the other side; of something that is made or deleted, the gist.
 function settingsText(step, value, other) {
@@ -68,6 +79,8 @@ function settingsText(step, value, other) {
 }
 
 function valueText(step, value, other) {
+    if (step.kind in STATE_TEXTS)
+        return STATE_TEXTS[step.kind](value);
     if (value === null)
         return t('step.none');
     if (isObject(value))
@@ -83,7 +96,7 @@ function valueText(step, value, other) {
 
 function columnsOf({steps, result}, shared) {
     const any = field => steps.some(step => step[field] !== 0);
-    const number = steps.every(step => step.kind === 'offset' || step.kind === 'letters');
+    const number = steps.every(step => ['offset', 'letters', 'discardLetters'].includes(step.kind));
     const titles = OWN_TITLES[steps[0].kind];
     const value = (field, other) => ({
         field, title: t(titles?.[field] ?? `step.${field}`), number,
@@ -95,20 +108,24 @@ function columnsOf({steps, result}, shared) {
         steps.some(step => hasWord(`stepKind.${step.kind}`))
             && {field: 'kind', title: t('step.kind'), cell: step => t(`stepKind.${step.kind}`)},
         ...NAMES.filter(field => !shared.includes(field) && steps.some(step => step[field]))
-            .map(field => ({field, title: t(`arg.${field}`), cell: step => name(step[field])})),
+            .map(field => ({field, title: labelOf(field, steps[0]), cell: step => name(step[field])})),
         steps.some(step => step.queueId !== null)
             && {field: 'queueId', title: t('arg.queueId'), number: true, cell: step => step.queueId ?? ''},
-        steps.some(step => step.before !== null) && value('before', 'after'),
-        steps.some(step => (step.before ?? step.after) !== null) && value('after', 'before'),
-        steps.some(step => 'now' in step) && value('now', 'before'),
-        ...['skipped', 'repeated', 'messages'].filter(any)
+        // A replay's values are its broker's bookkeeping.
+        ...steps[0].kind === 'replay' ? [] : [
+            steps.some(step => step.before !== null) && value('before', 'after'),
+            steps.some(step => (step.before ?? step.after) !== null) && value('after', 'before'),
+            steps.some(step => 'now' in step) && value('now', 'before'),
+        ],
+        ...(steps[0].kind in STATE_TEXTS ? [] : ['skipped', 'repeated', 'messages']).filter(any)
             .map(field => ({field, title: t(`step.${field}`), number: true})),
         result !== 'planned' && {field: 'result', title: t('step.result'), cell: step => resultBadge(step.result)},
     ].filter(Boolean).map(column => ({...column, sortable: false}));
 }
 
 function outcome({result, error}) {
-    return notice(TONES[result], h('strong', t(`outcome.${result}`)), error && h('p', {title: error}, explained(error)));
+    return notice(TONES[result], h('strong', t(`outcome.${result}`)),
+        error && h('p', {title: error}, explained(error)));
 }
 
 /** What a retirement waits for, and what will vanish. */
@@ -133,20 +150,29 @@ function deletionNotes(steps) {
     ];
 }
 
+const messageFacts = ({msgId, keys, client}) => facts([
+    msgId && [t('message.id'), h('code', msgId)],
+    keys && [t('message.keys'), h('code', keys)],
+    client && [t('column.client'), client],
+]);
+
 export function planBody(plan) {
     const {steps, result} = plan;
     const isApplied = result !== 'planned';
+    const isOfOneMessage = steps.length === 1 && steps[0].kind in STATE_TEXTS;
     const shared = ['group', 'topic', 'subject']
         .filter(field => steps[0]?.[field] && steps.every(step => step[field] === steps[0][field]));
     const sums = [
-        ...shared.map(field => [labelOf(field, steps[0]), name(steps[0][field])]),
-        ...['skipped', 'repeated', 'messages'].filter(field => plan[field] > 0)
+        ...shared.filter(field => field !== 'subject' || !isOfOneMessage)
+            .map(field => [labelOf(field, steps[0]), name(steps[0][field])]),
+        ...(isOfOneMessage ? ['repeated'] : ['skipped', 'repeated', 'messages']).filter(field => plan[field] > 0)
             .map(field => [t(`step.${field}`), count(plan[field])]),
         ...plan.args?.delay ? [[t('arg.delay'), name(plan.args.delay)]] : [],
     ];
     return h('.stack.plan', {'data-result': result},
         isApplied && outcome(plan),
         sums.length > 0 && figures(sums),
+        isOfOneMessage && messageFacts(steps[0].before),
         plan.args?.properties
             && facts(Object.entries(plan.args.properties).map(entry => entry.map(text => h('code', String(text))))),
         plan.warnings.filter(code => !isApplied || AFTERWARDS.includes(code))

@@ -64,6 +64,20 @@ export default {
     'this machine has no charset "{name}": iconv -l lists its names, such as GBK':
         '服务器上没有字符集“{name}”。可用 iconv -l 查看名称，如 GBK。',
 
+    // ---- remedies ----
+    'group {name} has gone past the message, and there is nothing to skip': '消费组 {name} 已越过该消息，无需跳过。',
+    'group {name} broadcasts: each member keeps its own offsets, and the group has no dead letters':
+        '消费组 {name} 是广播模式：位点由各终端自己保存，也没有死信。',
+    'group {name} would not get the messages: {detail}': '消费组 {name} 收不到这些消息：{detail}',
+    'more than {max} messages: choose fewer, or use mqadmin group replay':
+        '消息超过 {max} 条：请缩小范围，或使用 mqadmin group replay。',
+    'too late: the message was delivered to topic {name} at {time}': '为时已晚：该消息已于 {time} 投递到主题 {name}。',
+    'no message of topic {name} waits with the {text}: it was delivered, cancelled or never sent':
+        '主题 {name} 没有这条定时消息：它已投递、已取消，或从未发送。',
+    'too late: the transaction was {cause}': '为时已晚：该事务{cause}',
+    'committed before': '已经提交。',
+    'rolled back before': '已经回滚。',
+
     // ---- what a broker has said ----
     '{broker} answered {code}: {cause}': '{broker} 拒绝了请求（{code}）：{cause}',
 };

@@ -49,7 +49,7 @@ def pages(api, topic="Payments", group="invoicing"):
         "overview": "/",
         "topics": "/topics",
         "topic": topic,
-        **{f"topic-{tab}": f"{topic}?tab={tab}" for tab in ("queues", "messages", "clients", "route", "settings")},
+        **{f"topic-{tab}": f"{topic}?tab={tab}" for tab in ("queues", "messages", "timers", "transactions", "clients", "route", "settings")},
         "groups": "/groups",
         "group": group,
         "messages": f"/messages?q=topic:{topic.removeprefix('/topics/')}",

@@ -156,7 +156,7 @@ def changes(api, leader, hanging):
     until(falls_behind, "half the speed is too slow")
     relay = until(lambda: falls_behind() and commands("slow").get("relayTopic"), "mqadmin offers a relay")
     assert "SWide" in paste(relay)
-    assert "consumeEnable" in paste(commands("left")["resumeGroup"])
+    assert "group left broker-s alter planned" in " ".join(paste(commands("left")["resumeGroup"]).split())
     assert diagnoses(api)["left"] == ("nobody", "paused") and "Other" not in column(api, "/topics", "name")
     for verb, listed in (("updateSubGroup", True), ("deleteSubGroup", False)):
         admin(verb, *there, "-g", "brief")
@@ -260,7 +260,7 @@ def cures(root):
     assert [bool(row["msgId"]) for row in rows("-t", "Hot").values()] == [True] * 20 + [False]
     assert admin("backlog", "-t", "Hot").count("oldest message not read") == 1
     paste(commands("gone-0")["skipBacklog"].removesuffix(" --dry-run"))
-    paste(commands("gone-1")["deleteGroup"].removesuffix(" --dry-run"))
+    paste(commands("gone-1")["deleteGroup"].replace(" --dry-run", " --discard"))
     assert rows()["gone-0"]["lag"] == 0 and "gone-1" not in rows()
     admin("updateTopicPerm", "-c", "DefaultCluster", "-t", "Hot", "-p", "2")
     assert "did not give the oldest message" in admin("backlog", "-g", "gone-2", "-t", "Hot")
@@ -350,7 +350,7 @@ def expired(root):
     member = join(brokers.Replica(root, port=mqadmin.PORT), "m", "late")
     member.pull("T", 0, 3, group="late")
     skip = until(lambda: commands("late").get("skipMessage"), "the group is stuck")
-    assert [row["msgId"] for row in value("backlog", "-g", "late")] == ["M3"] and " -o 4 " in skip, skip
+    assert [row["msgId"] for row in value("backlog", "-g", "late")] == ["M3"] and " --offset 3 " in skip, skip
 
 
 @long_case

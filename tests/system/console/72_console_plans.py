@@ -19,7 +19,7 @@ from mqadmin import admin, value  # noqa: E402
 
 NOT_SUPPORTED, TOPIC_LIST, TOPIC_CONFIG, OUR_CODES, MOVE_OFFSETS = 3, 18, 351, 30000, 30015
 BROKER_CONFIG, CONSUMERS = 26, 203
-BROKER_CONFIG, SEND_BATCH = 26, 320
+SEND_BATCH, SKIP_MESSAGE = 320, 30155
 OF_NAMESERVERS = (105, 106, 216)
 G = {"group": "g", "topic": "T"}
 Q0 = G | {"broker": "broker-s", "queueId": 0}
@@ -87,8 +87,10 @@ def check_offsets(api, reader):
     done = apply(api, shown)
     assert steps(done, "before", "now", "result") == [(4, 10, "done"), (None, 0, "done")] and done["skipped"] == 6, done
     assert undo(api, done)["undoes"] == done["id"] and reader.offsets() == [4, None]
-    assert do(api, "skipMessage", **Q0, offset=4)["skipped"] == 1
-    assert "gone on" in plan(api, "skipMessage", 400, **Q0, offset=4)["detail"]
+    skipped = do(api, "skipMessage", **Q0, offset=4)
+    assert (skipped["skipped"], skipped["undoable"], reader.client.read_all("%DLQ%g")) == (1, False, [b"4"]), skipped
+    assert plan(api, "skipMessage", **Q0, offset=4)["skipped"] == 0
+    assert "gone past" in plan(api, "skipMessage", 400, **Q0, offset=3)["detail"]
     do(api, "copyOffsets", group="h", **{"from": "g"})
     assert reader.offsets("h") == [5, None]
     assert do(api, "resetOffset", group="g", time=0)["repeated"] == 5 and reader.offsets() == [0, 0]
@@ -191,7 +193,6 @@ def check_groups(api, reader):
     do(api, "resumeGroup", groups=["g"])
     reader.client.pull("T", 0, 7, group="g")
     reader.commit(7)  # waits until what the pull has told of the group is in the log
-    do(api, "createTopic", topic="%DLQ%g")
     done = do(api, "deleteGroups", group="g")
     assert done["confirm"] == "g" and ("%DLQ%g",) in steps(done, "topic") and reader.offsets() == [None, None]
     undo(api, done)
@@ -319,8 +320,11 @@ def check_undo_of_a_large_reset(server, client):
 
 
 def check_overtaking(api, middleman, reader):
-    """The consumer wakes up between the console's last look and its write."""
+    """The consumer wakes up between the console's last look and its write, at a broker that skips by moving the offset."""
     middleman.on_move(lambda pass_on: set_offsets(9) or pass_on())
+    move = middleman.meddle
+    middleman.meddle = lambda header, pass_on: (
+        (header | {"code": NOT_SUPPORTED, "flag": 1}, b"") if header["code"] == SKIP_MESSAGE else move(header, pass_on))
     done = apply(api, plan(api, "skipMessage", **Q0))
     assert (steps(done, "now", "result"), done["repeated"]) == ([(9, "unchanged")], 0), done
     set_offsets(2)

@@ -42,7 +42,7 @@ def ids(found):
 
 
 def bytes_of(row, name):
-    return row[name].encode() if name in row else base64.urlsafe_b64decode(row[name + "Base64"] + "==")
+    return row[name].encode() if name in row else base64.b64decode(row[name + "Base64"], validate=True)
 
 
 def plan(api, action, want=200, **args):
@@ -155,7 +155,7 @@ def check_odd_bytes(api, a, root):
     assert "line 3 (nothing was sent)" in admin("importMessages", "-t", "Copy", "-f", file, want=1)
     copies = rows(api, topic="Copy", whole="true")[::-1]
     assert [bytes_of(row, "body") for row in copies] == [HOSTILE, text.encode(), text.encode()]
-    assert base64.urlsafe_b64decode(copies[0]["propertiesBase64"] + "==").count(HOSTILE) == 3
+    assert base64.b64decode(copies[0]["propertiesBase64"], validate=True).count(HOSTILE) == 3
 
 
 def check_large_bodies(api, a):
@@ -193,28 +193,49 @@ def check_dead_letters(api, a):
     def resend(want=200, **args):
         return plan(api, "resendDeadLetters", want, group="billing", **args)
 
-    def marks():
-        return [row["resent"] for row in api.get("/dead-letters/billing/messages")["rows"]]
+    def states():
+        return [row["state"] for row in api.get("/dead-letters/billing/messages")["rows"][::-1]]
+
+    def waiting():
+        return api.get("/dead-letters/billing")["unsent"]
 
     assert not any(row["resent"] or row["resentUnknown"] for row in letters)
-    assert apply(api, resend(ids=[letters[1]["offsetMsgId"]] * 2))["messages"] == 1
-    assert marks() == [False, True, False]
-    assert ["resentBefore" in resend(**args)["warnings"] for args in ({}, {"tag": "a"})] == [True, False]
-    assert apply(api, resend(tag="a"))["messages"] == 2
-    assert resend(ids=[])["steps"] == []
+    one = [letters[1]["offsetMsgId"]] * 2
+    assert apply(api, resend(ids=one))["messages"] == 1
+    assert (states(), waiting()) == (["waiting", "resent", "waiting"], 2)
+    assert [resend(ids=one, again=again)["messages"] for again in (False, True)] == [0, 1]
+    assert resend(tag="a")["messages"] == 2 and resend(ids=[])["steps"] == []
     resend(400, ids=[sent[0]])
     resend(400, tag=["a"])  # and not: all
     plan(api, "sendAgain", 400, id=letters[0]["offsetMsgId"])
     mine, yours = resend(), resend()
     a.fail("billing", "Pay", 3)  # after the previews
     done = apply(api, mine)
-    assert (done["result"], done["messages"], done["undoable"]) == ("done", 3, False)
-    assert apply(api, yours, want=409)["plan"]["messages"] == api.get("/dead-letters/billing")["unsent"] == 1
-    assert [row["resent"] for row in api.get("/dead-letters/billing/messages")["rows"]] == [False, True, True, True]
+    assert (done["result"], done["messages"], done["undoable"]) == ("done", 2, False)
+    assert apply(api, yours, want=409)["plan"]["messages"] == waiting() == 1
+    assert states() == ["resent", "resent", "resent", "waiting"]
+    until(lambda: api.get("/groups/billing")["deadLettersWaiting"] == 1, "the group shows the one that waits")
+    apply(api, plan(api, "discardDeadLetters", group="billing"), want=403)  # That takes an admin.
     routed("%RETRY%billing")
     assert len(value("dlqResend", "-g", "billing", "-i", "all")) == 1
-    assert [row["msgId"] for row in rows(api, topic="%RETRY%billing")[::-1]] == "P1 P0 P2 P0 P1 P2 P3".split()
+    assert [row["msgId"] for row in rows(api, topic="%RETRY%billing")[::-1]] == "P1 P0 P2 P3".split()
     assert ids(rows(api, topic="Pay")) == sorted(sent)
+
+
+def check_all_topics(api, a):
+    for topic in "Far", "Near":
+        a.make(topic)
+        routed(topic)
+    sent = [a.mail(topic, b"a needle") for topic in ("Far", "Near", "Near", "Near")]
+    for limit in 1, 2, 50:
+        found, pages = [], [{"next": ""}]
+        while pages[-1]["next"] is not None:
+            pages.append(api.get("/messages", topic="*", text="needle", limit=limit, next=pages[-1]["next"]))
+            found += pages[-1]["rows"]
+        assert ids(found) == sorted(sent) and pages[-1]["complete"], (limit, found)
+        assert sum(page["covered"] for page in pages[1:]) == pages[1]["covered"] + pages[1]["left"]
+    api.get("/messages", 400, topic="*", text="needle", next="broker-a:1")
+    assert "ends before it begins" in api.get("/messages", 400, topic="Far", to=1, **{"from": 2})["detail"]
 
 
 def check_resend_at_once(api, a):
@@ -339,6 +360,7 @@ def messages_and_dead_letters(root):
     check_large_bodies(api, a)
     check_dead_letters(api, a)
     check_resend_at_once(api, a)
+    check_all_topics(api, a)
     check_sending(api, replicas[0])
     check_properties_and_delay(api)
     check_viewers(server, root)
