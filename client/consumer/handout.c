@@ -343,6 +343,15 @@ void tray_pass_over(struct item *i)
     unlock_and_wake(l->handout);
 }
 
+struct item *tray_out_of_key(struct tray *l, const struct lmq_message *m)
+{
+    pthread_mutex_lock(&l->handout->mutex);
+    struct item *first = keys_first(l->keys, m);
+    bool is_out = first && first->state == ITEM_OUT;
+    pthread_mutex_unlock(&l->handout->mutex);
+    return is_out ? first : NULL;
+}
+
 void tray_withdraw(struct item *i, struct item_list *to)
 {
     struct tray *l = i->tray;

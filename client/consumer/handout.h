@@ -79,6 +79,8 @@ void tray_put(struct tray *l, struct item_list *items);
 /* This item is about to be freed, and does not come again after all: an orderly tray, or its key, goes on behind it.
  * Whatever its state was, it is idle afterwards, and its token is over. */
 void tray_pass_over(struct item *i);
+/* Returns the item with this message's sharding key that is out, or NULL. */
+struct item *tray_out_of_key(struct tray *l, const struct lmq_message *m);
 /* Makes idle, and appends to `to`, the item if it waits to be taken, and all items that wait behind the first one of
  * its key. An item that has failed no longer holds back its key. One that is out, or not collected, stays so. */
 void tray_withdraw(struct item *i, struct item_list *to);

@@ -7,6 +7,7 @@
 
 struct key {
     UT_hash_handle hh;
+    struct item *first;
     struct item_list behind; /* by offset */
     char text[];
 };
@@ -27,11 +28,20 @@ bool keys_enter(struct key **keys, struct item *i)
     HASH_FIND(hh, *keys, text, len, i->key);
     if (!i->key) {
         i->key = add_key(keys, text, len);
+        i->key->first = i;
         return true;
     }
     i->state = ITEM_BEHIND;
     TAILQ_INSERT_TAIL(&i->key->behind, i, place);
     return false;
+}
+
+struct item *keys_first(struct key *keys, const struct lmq_message *m)
+{
+    const char *text = lmq_message_sharding_key(m);
+    struct key *k;
+    HASH_FIND(hh, keys, text, strlen(text), k);
+    return k ? k->first : NULL;
 }
 
 struct item *keys_leave(struct key **keys, struct item *i)
@@ -42,6 +52,7 @@ struct item *keys_leave(struct key **keys, struct item *i)
     if (next) {
         TAILQ_REMOVE(&k->behind, next, place);
         next->state = ITEM_IDLE;
+        k->first = next;
     } else {
         HASH_DELETE(hh, *keys, k);
         free(k);

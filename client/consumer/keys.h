@@ -12,6 +12,8 @@
 
 /* True: nothing holds this message back. Else it is ITEM_BEHIND now. */
 bool keys_enter(struct key **keys, struct item *i);
+/* Returns the item that holds back the later messages of this message's key, or NULL. */
+struct item *keys_first(struct key *keys, const struct lmq_message *m);
 /* It is finished. Returns the next message of its key, IDLE; or NULL. */
 struct item *keys_leave(struct key **keys, struct item *i);
 /* Takes an item that is ITEM_BEHIND out of its key. It becomes IDLE. */

@@ -31,8 +31,9 @@ enum lease_state {
 struct lease {
     struct item item; /* This must be the first member. */
     enum lease_state state;
-    bool renewing; /* A renewal is in flight. */
-    bool lost;     /* The broker has refused a renewal for good. */
+    bool renewing;     /* A renewal is in flight. */
+    bool lost;         /* The broker has refused a renewal for good. */
+    bool is_overtaken; /* The broker has delivered a later message of its key. */
     uint64_t pop_time_ms;
     uint64_t renew_ms, until_ms; /* These are on the loop's clock. */
     uint64_t number;             /* This is its place among the finished deliveries, from 1; else it is 0. */
@@ -83,6 +84,18 @@ static void make_due(struct pop_source *s, struct lease *l, enum lease_state sta
     source_wake(s);
 }
 
+/* The broker goes on with a key only when its earlier messages are finished there. So if the program still has one, an
+ * operator may have skipped it. A renewal finds that out. */
+static void check_earlier_of_key(struct pop_source *s, const struct lmq_message *m)
+{
+    struct lease *earlier = (struct lease *)tray_out_of_key(&s->tray, m);
+    if (!earlier || earlier->item.message->queue_id != m->queue_id ||
+        earlier->item.message->queue_offset >= m->queue_offset)
+        return;
+    earlier->is_overtaken = true;
+    earlier->renew_ms = s->renew_ms = 0;
+}
+
 void lease_new(struct pop_source *s, struct lmq_message *m, uint64_t pop_time_ms, uint64_t sent_ms,
                struct item_list *fresh)
 {
@@ -90,6 +103,8 @@ void lease_new(struct pop_source *s, struct lmq_message *m, uint64_t pop_time_ms
     l->item = (struct item){.tray = &s->tray, .message = m, .offset = s->received++};
     l->pop_time_ms = pop_time_ms;
     set_term(s, l, sent_ms);
+    if (s->consumer->orderly)
+        check_earlier_of_key(s, m);
     s->renew_ms = MIN(s->renew_ms, l->renew_ms);
     s->until_ms = MIN(s->until_ms, l->until_ms);
     s->lease_count++;
@@ -379,6 +394,11 @@ static void renew(struct pop_source *s)
     struct item *i;
     TAILQ_FOREACH(i, &s->held, link) {
         struct lease *l = (struct lease *)i;
+        if (l->lost && l->is_overtaken) {
+            tray_pass_over(i);
+            TAILQ_INSERT_TAIL(&idle, i, place);
+            continue;
+        }
         if (l->lost) {
             tray_withdraw(i, &idle);
             continue;
