@@ -248,6 +248,17 @@ static bool was_pulled(const struct copy *c, struct str group, bool given)
     return false;
 }
 
+/* A pull whose subscription the broker does not know yet gets every message, and its client compares the tags. */
+static bool has_passed_filter(const struct copy *c, struct str group)
+{
+    for (uint32_t i = 0; i < c->recent_count; i++)
+        for (const struct json *p = json_first(c->recent[i], "pulls"); p; p = p->next)
+            if (str_eq(json_get_str(p, "group"), group) && json_get_bool(p, "given", false) &&
+                !json_get_bool(p, "lacksFilter", false))
+                return true;
+    return false;
+}
+
 /* Returns the verdict for a POP group whose row has a lease for the message. */
 static enum verdict judge_lease(const struct json *row)
 {
@@ -297,20 +308,20 @@ static bool judge_by_record(const struct json *row, bool is_passed, enum verdict
 static enum verdict judge_row(const struct copy *c, const struct json *row, int64_t offset, bool is_passed)
 {
     struct str name = json_get_str(row, "group"), filter = json_get_str(row, "filter");
-    bool given = was_pulled(c, name, true);
+    bool given = was_pulled(c, name, true), is_wanted = has_passed_filter(c, name);
     enum verdict verdict;
     if (judge_by_record(row, is_passed, &verdict))
         return verdict;
     if (number_of(row, "attempt") >= 0)
         return judge_lease(row);
-    if (!given && was_pulled(c, name, false))
+    if (!is_wanted && was_pulled(c, name, false))
         return LEFT_OUT;
-    if (!given && str_is(filter, "rejects"))
+    if (!is_wanted && str_is(filter, "rejects"))
         return REJECTED;
-    if (!given && filter.len == 0 && !json_get_bool(row, "matches", true))
+    if (!is_wanted && filter.len == 0 && !json_get_bool(row, "matches", true))
         return OTHER_TAGS;
     bool is_consumed = has_disposition(row, "consumed") || (given && has_disposition(row, "firstCommit"));
-    if (is_consumed && !given && str_is(filter, "unknown"))
+    if (is_consumed && !is_wanted && str_is(filter, "unknown"))
         return OTHER_FILTER;
     if (is_consumed)
         return !is_passed ? AGAIN : json_get(row, "cursor") ? ACKNOWLEDGED : COMMITTED;

@@ -76,7 +76,7 @@ static void record(const struct round *r, const struct buf *body)
             state_lease_note_holder(leases, m->offset + k, holder);
         pulls_on_pull(d->pops->pulls, queue, client, m->offset + count, loop_now_ms(f->loop));
         recent_on_pull(d->pops->recent, queue, client, m->offset, m->offset + count,
-                       (struct str){(const char *)body->data + at, bytes}, now_ms);
+                       (struct str){(const char *)body->data + at, bytes}, false, now_ms);
     }
 }
 

@@ -74,7 +74,7 @@ static void note_crop(const struct pull *p, const struct crop *crop)
     struct str given =
         crop->count > 0 ? (struct str){(const char *)crop->body->data, crop->body->len} : STR("");
     recent_on_pull(p->pulling->recent, queue_of(p), client, (uint64_t)p->offset, crop->next, given,
-                   clock_wall_ms());
+                   p->lacks_filter, clock_wall_ms());
     if (p->filter && p->is_shared && p->prefetches && !p->request->on_follower && pull_has_same_topic(p))
         unmatched_note(p->pulling, &(struct offset_name){p->group, p->topic, p->queue_id},
                        (uint64_t)p->offset, crop);

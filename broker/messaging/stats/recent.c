@@ -18,6 +18,7 @@ struct reader {
 
 struct pull_row {
     uint32_t topic_uid, queue_id, count;
+    bool lacks_filter;
     uint64_t from, time_ms;
     struct reader *reader;
     uint8_t given[RECENT_SPAN / 8]; /* bit i: offset from + i */
@@ -94,7 +95,7 @@ static void mark_given(struct pull_row *row, struct str *messages)
 }
 
 void recent_on_pull(struct recent *r, struct group_queue q, const char *client, uint64_t from, uint64_t next,
-                    struct str messages, uint64_t now_ms)
+                    struct str messages, bool lacks_filter, uint64_t now_ms)
 {
     for (; from < next; from += RECENT_SPAN) {
         struct pull_row *row = &r->pulls[r->pull_count++ % RECENT_PULLS];
@@ -103,6 +104,7 @@ void recent_on_pull(struct recent *r, struct group_queue q, const char *client, 
         *row = (struct pull_row){.topic_uid = q.topic_uid,
                                  .queue_id = q.queue_id,
                                  .count = next - from < RECENT_SPAN ? (uint32_t)(next - from) : RECENT_SPAN,
+                                 .lacks_filter = lacks_filter,
                                  .from = from,
                                  .time_ms = now_ms,
                                  .reader = reader_take(r, q.group, client)};
@@ -121,7 +123,7 @@ uint32_t recent_pulls(const struct recent *r, uint32_t topic_uid, uint32_t queue
             continue;
         const char *group = row->reader->names;
         out[count++] = (struct recent_pull){group, group + strlen(group) + 1, row->time_ms,
-                                            row->given[i / 8] >> i % 8 & 1};
+                                            row->given[i / 8] >> i % 8 & 1, row->lacks_filter};
     }
     return count;
 }

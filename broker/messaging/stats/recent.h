@@ -19,9 +19,10 @@ struct recent *recent_new(uint64_t now_ms);
 void recent_free(struct recent *r);
 
 /* A pull has looked at the offsets from..next-1. It is answered with `messages`, as they go out; its filter has dropped
- * the others. `client`: at most CLIENT_ID_MAX bytes. */
+ * the others. `client`: at most CLIENT_ID_MAX bytes. `lacks_filter`: the subscription was not known yet, so the client
+ * itself drops what does not match. */
 void recent_on_pull(struct recent *r, struct group_queue q, const char *client, uint64_t from, uint64_t next,
-                    struct str messages, uint64_t now_ms);
+                    struct str messages, bool lacks_filter, uint64_t now_ms);
 /* We lead in this term, and the log is committed and applied up to `index`. */
 void recent_on_commit(struct recent *r, dl_index_t index, dl_term_t term, uint64_t now_ms);
 
@@ -29,6 +30,7 @@ struct recent_pull {
     const char *group, *client; /* lent until the next recent_on_pull */
     uint64_t time_ms;
     bool given; /* false: filtered */
+    bool lacks_filter;
 };
 /* The pulls that have looked at this message, the newest first; returns how many, at most `max`. */
 uint32_t recent_pulls(const struct recent *r, uint32_t topic_uid, uint32_t queue_id, uint64_t offset,

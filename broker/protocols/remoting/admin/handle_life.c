@@ -213,6 +213,8 @@ static void put_pulls(const struct report_handlers *handlers, struct jw *w, cons
         put_text(w, "client", str_of(pulls[count].client));
         jw_put_u64(w, "time", pulls[count].time_ms);
         jw_put_bool(w, "given", pulls[count].given);
+        if (pulls[count].lacks_filter)
+            jw_put_bool(w, "lacksFilter", true);
         jw_end_object(w);
     }
     jw_end_array(w);

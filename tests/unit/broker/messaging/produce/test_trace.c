@@ -15,7 +15,7 @@ START_TEST(test_a_pull_gives_some_and_filters_the_others)
         message_patch((uint8_t *)messages[i], given[i], 0);
     }
     struct recent *r = recent_new(1);
-    recent_on_pull(r, QUEUE, "c", 10, 1000, (struct str){(const char *)messages, sizeof messages}, 5);
+    recent_on_pull(r, QUEUE, "c", 10, 1000, (struct str){(const char *)messages, sizeof messages}, false, 5);
     struct recent_pull p[2];
     for (uint64_t offset = 10, next = 0; offset < 1000; offset++, next += p->given)
         ck_assert(recent_pulls(r, 7, 1, offset, p, 2) == 1 && p->given == (offset == given[next]));
@@ -30,10 +30,10 @@ START_TEST(test_the_oldest_pull_is_forgotten)
     struct recent *r = recent_new(1);
     struct recent_pull p;
     for (uint64_t i = 0; i < RECENT_PULLS; i++)
-        recent_on_pull(r, QUEUE, i == 0 ? "first" : "other", i, i + 1, STR(""), 100 + i);
+        recent_on_pull(r, QUEUE, i == 0 ? "first" : "other", i, i + 1, STR(""), false, 100 + i);
     ck_assert(recent_pulls(r, 7, 1, 0, &p, 1) == 1 && recent_since_ms(r) == 1);
     ck_assert_str_eq(p.client, "first");
-    recent_on_pull(r, QUEUE, "last", 1, 2, STR(""), 900000);
+    recent_on_pull(r, QUEUE, "last", 1, 2, STR(""), false, 900000);
     ck_assert(recent_pulls(r, 7, 1, 0, &p, 1) == 0 && recent_since_ms(r) == 100);
     ck_assert(recent_pulls(r, 7, 1, 1, &p, 1) == 1 && p.time_ms == 900000);
     recent_free(r);
