@@ -74,9 +74,9 @@ class Servers:
 
 
 class LedgerMQ(Servers):
-    """A nameserver and broker groups, with default settings but for the patience of elections."""
+    """A nameserver and broker groups, with default settings but for `settings` and the patience of elections."""
 
-    def __init__(self, logs, groups=1, replicas=3):
+    def __init__(self, logs, groups=1, replicas=3, **settings):
         root, self.groups, self.addresses = tempfile.mkdtemp(dir=logs, prefix="cluster-"), [], []
         namesrv = Daemon(root, "mqnamesrv", next(ports) + 1, kvConfigPath=f"{root}/kv.json").start()
         self.namesrv_port = namesrv.port
@@ -84,7 +84,7 @@ class LedgerMQ(Servers):
             port = next(ports)
             os.mkdir(f"{root}/g{number}")
             group = brokers.Group(f"{root}/g{number}", replicas, port=port, peer_port=port + 80, brokerName=f"broker-{number}",
-                                  namesrvAddr=namesrv.address, **brokers.STEADY)
+                                  namesrvAddr=namesrv.address, **brokers.STEADY | settings)
             for replica in group.replicas:
                 replica.settings["grpcServerPort"] = replica.port + 5
                 self.addresses.append(f"127.0.0.1:{replica.port + 5}")

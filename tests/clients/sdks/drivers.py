@@ -104,16 +104,24 @@ def isolated(*script):
             "sh", sys.executable, "-B", *script]
 
 
+def count_stalls(logs, topic):
+    """Java's consumer does not begin to receive if its first assignment comes before its own start has ended."""
+    line = re.compile(rf"Stop to receive message because consumer is not running, mq=\S+\.{topic}\..*(clientId=\S+)")
+    return sum(len(set(line.findall(log.read_text(errors="replace")))) for log in logs.rglob("rocketmq-client.log"))
+
+
 class SdkError(Exception):
     """The SDK has reported a failure to its caller."""
 
 
 class Driver:
-    """One process with any number of clients. Calls from several threads run side by side."""
+    """One process with any number of clients. Calls from several threads run side by side.
 
-    def __init__(self, sdk, logs):
+    `process` is a running program that stands in for the SDK's own driver."""
+
+    def __init__(self, sdk, logs, process=None):
         self.sdk, self.ids, self.calls, self.callbacks, self.lock = sdk, itertools.count(1), {}, {}, threading.Lock()
-        self.process = spawn(sdk, "driver", logs, stdin=subprocess.PIPE)
+        self.process = process or spawn(sdk, "driver", logs, stdin=subprocess.PIPE)
         threading.Thread(target=self.read, daemon=True).start()
 
     def read(self):

@@ -4,7 +4,6 @@
 import argparse
 import itertools
 import os
-import re
 import shutil
 import subprocess
 import sys
@@ -81,17 +80,12 @@ class Job:
         return self.client("simple", topic, group=group, seconds=seconds, **fields)
 
     def push(self, topic, group, succeeds=lambda _: True, **fields):
-        heard, stalls = Heard(succeeds), self.count_stalls(topic)
+        heard, stalls = Heard(succeeds), drivers.count_stalls(self.logs, topic)
         heard.client = self.client("push", topic, group=group, callback=heard, **fields)
-        if stalls < self.count_stalls(topic) <= STALLS_MAX:
+        if stalls < drivers.count_stalls(self.logs, topic) <= STALLS_MAX:
             print(f"{self.server} {self.sdk} {self.name}: the SDK has stalled in its start, so another consumer starts")
             return self.push(topic, group, succeeds, **fields)
         return heard
-
-    def count_stalls(self, topic):
-        """Java's consumer does not begin to receive if its first assignment comes before its own start has ended."""
-        line = re.compile(rf"Stop to receive message because consumer is not running, mq=\S+\.{topic}\..*(clientId=\S+)")
-        return sum(len(set(line.findall(log.read_text(errors="replace")))) for log in self.logs.rglob("rocketmq-client.log"))
 
     def poll(self, topic, group):
         """Like push(), with a simple consumer that tries again after an error."""
