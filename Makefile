@@ -479,7 +479,7 @@ chaos-power: packages ## only the power cuts and operating procedures: CUTS= PRO
 chaos-long: packages ## 1,000 power cuts and 200 procedures
 chaos-cluster: packages ## generated histories of operations and faults on a whole cluster: SEEDS= CHAOS_MINUTES= JOBS= BIN=
 
-bench: all packages $(BENCHES) $(B)/bin/small_map.so ## measure, with the raw disk figure of the same minute
+bench: all packages $(BENCHES) $(B)/bin/small_map.so $(B)/bin/longest_turn.so ## measure, with the raw disk figure of the same minute
 	bench/run.sh
 
 .PHONY: bench-peers

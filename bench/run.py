@@ -15,6 +15,7 @@ import dev_start
 import distance
 import finding
 import failover
+import fairness
 import grpc_rates
 import instructions
 import later
@@ -132,7 +133,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "instructions": instructions.section, "timeline": timeline.section,
             "consume": consume, "pop": pops.pop, "grpc": grpc_rates.grpc, "backlog": prices.backlog, "cold": reading.cold,
             "fanout": reading.fanout, "owed": owed.section, "relay": cures.relay, "find": finding.section,
-            "redelivery": redelivery.section,
+            "redelivery": redelivery.section, "fairness": fairness.section,
             "failover": failover.failover, "restarts": failover.restarts, "sdk-failover": sdk_failover.section,
             "idle": idle, "dev": dev_start.section, "limited": limited.section,
             "archive": archiving.archive, "sites": distance.sites}

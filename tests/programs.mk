@@ -107,7 +107,7 @@ $(eval $(call program,bin/mqbroker_fragile,$(FRAGILE_OBJECTS),$(BROKER_ROOMS),$$
 BENCHES := $(patsubst bench/%.c,$(B)/bin/%,$(wildcard bench/*.c))
 $(foreach t,$(BENCHES:$(B)/%=%),$(eval $(call program,$t,$(B)/obj/bench/$(notdir $t).o,tools client $(BROKER_ROOMS))))
 
-$(B)/bin/small_map.so: bench/preload/small_map.c $(B)/flags
+$(B)/bin/%.so: bench/preload/%.c $(B)/flags
 	$(call say,LINK,$@) mkdir -p $(@D) && $(CC) -std=c23 $(ALL_CPPFLAGS) $(WARNINGS) $(CFLAGS) -shared -fPIC -o $@ $<
 
 # Only bench-peers builds these, because one needs librdkafka.
