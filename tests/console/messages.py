@@ -61,6 +61,7 @@ def live_a_life(shop, port):
     groups = {group: Post(port) for group in ("billing", "shipping", "points", "refunds")}
     for number, (group, client) in enumerate(groups.items()):
         client.greet(f"10.0.2.{11 + number}@{group}", group, "Orders")
+        client.commit(group, "Orders", HERO)  # A push consumer has an offset before it gets a message.
     name, began = name_of(HERO), now()
     offset_id = shop.mail("Orders", ORDER % HERO, TAGS="paid", KEYS=f"order-{HERO}", UNIQ_KEY=name)
     shop.trace(name, ("Pub", began, "r", "checkout", "Orders", name, "paid", "k", "h", 1, now() - began, 0, offset_id, "true"))
