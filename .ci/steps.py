@@ -95,6 +95,7 @@ def table(scope: Scope) -> list[Step]:
         Step("helm-pods", HEAVY, "tests/kubernetes/run.sh pods", needs="build releases", locks="conda",
              packages="kubernetes image", turns=[9]),
         Step("sdks", HEAVY, f"{THREADS} make check-sdks", packages="sdks", turns=[3]),
+        Step("remedies", HEAVY, "tests/clients/remedies/run.py", packages="sdks", turns=[4, 12]),
         Step("switch", HEAVY, migrate("--jobs 2 switch production"), turns=[7]),
         Step("mqmigrate", HEAVY, migrate("--jobs 2 " + " ".join(sorted(subjects - NAMED_SUBJECTS))), turns=[5]),
         Step("sources", HEAVY, migrate("--jobs 2 import live stores"), turns=[11]),
