@@ -5,6 +5,7 @@
 
 #include "broker/state/archive/source.h"
 #include "broker/state/base/compact.h"
+#include "broker/state/tables/dispositions.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -61,6 +62,13 @@ static int next_row(struct drain_batch *b, struct state *s, struct str source, u
 static bool is_in_archive(const struct state *s, const struct drain *d, dl_pos_t position)
 {
     return position > 0 && position < state_local_begin(s, d->source);
+}
+
+/* The group has it among its dead letters. */
+static bool is_skipped(const struct state *s, const struct drain *d, uint32_t queue_id, uint64_t offset)
+{
+    const struct disposition_queue q = {str_of(d->group), d->source, queue_id};
+    return state_disposition_count(s, &q, DISPOSITION_SKIPPED, offset, offset + 1) > 0;
 }
 
 static uint32_t oldest(const dl_pos_t *heads, uint32_t count)
@@ -121,12 +129,13 @@ int drain_batch_choose(struct drain_batch *b, struct state *s, const struct drai
             b->heads[*queue_id] = row.position;
             continue;
         }
-        bool is_archived = row.size > 0 && is_in_archive(s, d, row.position);
+        bool is_wanted = row.size > 0 && !is_skipped(s, d, *queue_id, b->to[*queue_id]);
+        bool is_archived = is_wanted && is_in_archive(s, d, row.position);
         if (is_archived && b->range_count > 0) /* The log was trimmed while rows were loaded. */
             break;
         if (is_archived)
             take_archived(b, &row, state_archived_bytes(s, d->source, *queue_id, b->to[*queue_id]));
-        else if (row.size > 0)
+        else if (is_wanted)
             take(b, &row);
         b->looked++;
         b->to[*queue_id]++;

@@ -272,6 +272,17 @@ static void store_copies(struct state *s, const struct entry *e, struct topic_re
             tell_arrival(s, target, i);
 }
 
+/* Counts the messages that the entry passes because an operator has skipped them for the drain's group. */
+static uint64_t count_skipped(const struct state *s, const struct drain *d,
+                              const Ledgermq__Command__DrainCopy *copy)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < MIN(copy->n_to, drain_queues(d)); i++)
+        count += state_disposition_count(s, &(struct disposition_queue){str_of(d->group), d->source, i},
+                                         DISPOSITION_SKIPPED, d->next[i], copy->to[i]);
+    return count;
+}
+
 static void apply_copy(struct state *s, const struct entry *e, const ProtobufCMessage *msg)
 {
     const Ledgermq__Command__DrainCopy *copy = (const Ledgermq__Command__DrainCopy *)msg;
@@ -288,9 +299,11 @@ static void apply_copy(struct state *s, const struct entry *e, const ProtobufCMe
         return;
     }
     store_copies(s, e, target);
+    uint64_t missing = passed - copy->count;
+    missing -= MIN(missing, count_skipped(s, d, copy));
     memcpy(d->next, copy->to, copy->n_to * sizeof *copy->to);
     if (d->group[0] || d->copied > 0) /* "from the beginning" does not miss what was gone before */
-        d->expired += passed - copy->count;
+        d->expired += missing;
     d->copied += copy->count;
     d->keyless += copy->keyless;
     save(s, d);

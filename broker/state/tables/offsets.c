@@ -305,8 +305,9 @@ void offset_pass(struct state *s, struct topic_rec *t, struct str group, uint32_
     struct cursors *c = cursors_open(s, t, group);
     const struct progress_row *row = cursor_find(c, queue_id);
     if (row) {
-        bool is_by_operator = mark.entry == s->place.index + 1,
-             is_reset = is_by_operator || offset < row->offset;
+        bool has_new_mark = mark.entry == s->place.index + 1, is_reset = has_new_mark || offset < row->offset;
+        /* A skip marks the offset only to restart its consumer, and must not undo itself or earlier skips. */
+        bool is_by_operator = has_new_mark && kind != DISPOSITION_CONSUMED;
         tables_move_offset(s, &(struct offset_move){is_reset ? OFFSET_RESET : OFFSET_ADVANCED, t, group,
                                                     queue_id, offset, is_by_operator});
     }

@@ -184,6 +184,17 @@ def test_messages_that_nobody_has_yet(root):
     await_letters("M1", "M0", "M4", "M6", "M2")
 
 
+def test_a_relay_leaves_out_what_was_skipped(root):
+    _, leader = start(root)
+    store(leader, *"abc")
+    client = LibraryClient(leader.port)
+    assert client.code(OFFSET_PUT, QUEUE | {"commitOffset": 0}) == 0
+    skip("--id", "M1")
+    admin("relayTopic", "-s", "g", "-t", "W", "-q", "1", "-g", "g")
+    (relay,) = until(lambda: (rows := value("relayStatus")["relays"])[0]["left"] == 0 and rows, "all is copied")
+    assert pull_ids(client, 0, "reader", "W") == [0, 2] and relay["expired"] == 0, relay
+
+
 def test_retries(root):
     _, leader = start(root, messageDelayLevel="1s 1h")
     store(leader, "a", "b")

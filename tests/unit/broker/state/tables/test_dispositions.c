@@ -135,6 +135,24 @@ START_TEST(only_an_operator_undoes_a_skip)
 }
 END_TEST
 
+/* A group that pulls has leases for the messages that wait for another member. */
+START_TEST(the_reset_of_a_skip_undoes_no_skip)
+{
+    EXPECT_OK(put_topic("%DLQ%g", 1, 1));
+    lease_step(LEASE_START, 0, 0);
+    lease_step(LEASE_DEFER, 0, 5);
+    for (uint64_t offset = 2; offset < 4; offset++) {
+        const struct reset_mark *mark = state_reset_mark(rig.state, STR("g"), STR("T"), 0);
+        entry_carry(&e, CMD_MESSAGE_SKIP,
+                    PROTO(MessageSkip, message_skip, .group = "g", .topic_uid = rig_uid(&rig, "T"),
+                          .offset = offset, .resets = true, .reset = mark ? mark->entry : 0),
+                    "%DLQ%g", 0, "d");
+        EXPECT_OK(apply());
+    }
+    EXPECT_VERDICTS("..ss......");
+}
+END_TEST
+
 START_TEST(an_offset_from_an_older_level_proves_nothing)
 {
     consume_to(0);
@@ -293,6 +311,7 @@ int main(void)
     tcase_add_test(tc, a_reset_back_keeps_what_was_consumed_and_frees_the_rest);
     tcase_add_test(tc, a_reset_of_a_pop_group_passes_only_what_is_unacknowledged);
     tcase_add_test(tc, only_an_operator_undoes_a_skip);
+    tcase_add_test(tc, the_reset_of_a_skip_undoes_no_skip);
     tcase_add_test(tc, a_full_table_makes_verdicts_unknown_and_refuses_operators);
     tcase_add_test(tc, ranges_agree_with_an_array);
     tcase_add_test(tc, scattered_letters_join_into_one_range_with_both_times);
