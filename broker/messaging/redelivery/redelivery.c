@@ -18,6 +18,7 @@
 #include "broker/state/light/config.h"
 #include "broker/state/migration/migration.h"
 #include "broker/state/readers/readers.h"
+#include "broker/state/tables/dispositions.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/browse.h"
@@ -29,6 +30,10 @@
 #define ENTRY_BYTES \
     (1u << 20) /* An entry ends before the copy that would pass this, unless that is its first. */
 #define READ_BYTES (4u << 20) /* No further read begins once so much has been read. */
+
+#define NEVER_READ_RETRIES                                                                                 \
+    "none of its consumers has ever read retries, as pull and lite pull consumers do not; if it has push " \
+    "or POP consumers, start one"
 
 /* These describe a message. The other bits say how it was sent, and would mislead about its copy. */
 #define KEPT_FLAGS (0xFFFF & ~SYS_TRANSACTION)
@@ -70,6 +75,37 @@ static bool has_popped(const struct state *s, struct str group, const struct top
     return false;
 }
 
+static bool has_read_retries(const struct state *s, struct str group, const struct topic *retries)
+{
+    return retries && state_has_offsets(s, group, retries);
+}
+
+static bool has_skipped(const struct state *s, struct str group, const struct topic *t)
+{
+    for (uint32_t id = 0; id < t->queue_count; id++)
+        if (state_disposition_count(s, &(struct disposition_queue){group, t, id}, DISPOSITION_SKIPPED, 0,
+                                    UINT64_MAX) > 0)
+            return true;
+    return false;
+}
+
+/* Consumers that give messages back also read retries. But a skip makes dead letters for any group. */
+static const char *fault_of_stopped_group(struct state *s, struct str group, const struct topic *retries)
+{
+    if (has_read_retries(s, group, retries))
+        return NULL;
+    bool pops = false, has_skips = false;
+    struct walk walk;
+    state_walk_progress_of_group(s, group, &walk);
+    while (!pops && walk_peek(&walk)) {
+        const struct topic *t = ((const struct progress *)walk_next(&walk))->topic;
+        pops = has_popped(s, group, t);
+        has_skips |= has_skipped(s, group, t);
+    }
+    walk_end(&walk);
+    return has_skips && !pops ? NEVER_READ_RETRIES : NULL;
+}
+
 static const char *fault_of_members(const struct front *f, const struct client_group *members,
                                     struct str retry_topic)
 {
@@ -86,6 +122,8 @@ static const char *fault_of_members(const struct front *f, const struct client_g
 static const char *fault_of_replay(const struct state *s, const struct client_group *members,
                                    struct str group, const struct topic *source, const struct topic *retries)
 {
+    if (state_banned(s, group, source))
+        return "it is forbidden to read that topic";
     if (members && clients_subscription(members, str_of(source->name)))
         return NULL;
     if (has_popped(s, group, source))
@@ -98,11 +136,7 @@ static const char *fault_of_replay(const struct state *s, const struct client_gr
         return "its consumers broadcast, and read no retries";
     if (!row && !state_has_offsets(s, group, source))
         return "it has never consumed that topic";
-    return retries && state_has_offsets(s, group, retries)
-               ? NULL
-               : "none of its consumers has ever read retries, as pull and lite pull consumers do not; if it "
-                 "has "
-                 "push or POP consumers, start one";
+    return has_read_retries(s, group, retries) ? NULL : NEVER_READ_RETRIES;
 }
 
 int redelivery_check_group(const struct front *f, struct str group, const struct topic *source,
@@ -120,6 +154,8 @@ int redelivery_check_group(const struct front *f, struct str group, const struct
     else if (members)
         fault = fault_of_members(f, members, str_of(name));
     bool are_letters = source && topic_has_letters_of(source, group);
+    if (!fault && are_letters && !members)
+        fault = fault_of_stopped_group(f->state, group, retries);
     if (!fault && source && !are_letters)
         fault = fault_of_replay(f->state, members, group, source, retries);
     if (!fault)
