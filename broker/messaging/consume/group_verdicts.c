@@ -1,11 +1,13 @@
 /* group_verdicts.c - see group_verdicts.h. All but a subscription at a level below LEVEL_OWED comes from the log. */
 #include "broker/messaging/consume/group_verdicts.h"
 
+#include <stdio.h>
 #include <sys/param.h>
 
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/filter/filters.h"
+#include "broker/state/archive/source.h"
 #include "broker/state/light/light.h"
 #include "broker/state/readers/filter_history.h"
 #include "broker/state/readers/verdicts.h"
@@ -109,6 +111,36 @@ static void put_disposition(struct jw *w, enum disposition_kind kind, uint64_t e
     jw_put_u64(w, "until", latest_ms);
 }
 
+/* Returns true if the queue's expired letters are known to be older than the message. */
+static bool is_newer_than_expired(const struct listing *l, const struct disposition_queue *letters)
+{
+    struct state *s = l->f->state;
+    struct str topic = str_of(letters->topic->name);
+    uint64_t min, max;
+    if (state_queue_bounds(s, topic, letters->queue_id, &min, &max) != 0 || min == 0)
+        return true;
+    const struct disposition *last = state_disposition(s, letters, min - 1);
+    if (last && last->latest_ms < l->m->store_ms)
+        return true;
+    uint64_t first_ms = min < max ? state_stored_by(s, topic, letters->queue_id, min) : 0;
+    return first_ms > 0 && first_ms < l->m->store_ms;
+}
+
+/* A group also passes a message that becomes a dead letter. Only the letter tells that, and it can expire first. */
+static bool may_have_expired_letter(const struct listing *l, struct str group)
+{
+    char name[TOPIC_NAME_MAX + 1];
+    snprintf(name, sizeof name, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
+    struct disposition_queue letters = {group, state_topic(l->f->state, str_of(name)), 0};
+    if (!letters.topic || letters.topic == l->topic ||
+        l->log_position >= state_local_begin(l->f->state, letters.topic))
+        return false;
+    for (; letters.queue_id < letters.topic->queue_count; letters.queue_id++)
+        if (!is_newer_than_expired(l, &letters))
+            return true;
+    return false;
+}
+
 static void put_lease(const struct listing *l, const struct disposition_queue *q)
 {
     const struct lease_queue *leases = state_lease_queue(l->f->state, q->group, q->topic, q->queue_id);
@@ -126,6 +158,9 @@ static void put_group(struct listing *l, struct str group)
 {
     const struct disposition_queue q = {group, l->topic, (uint32_t)l->m->queue_id};
     struct message_verdict verdict = state_verdict(l->f->state, &q, l->m->queue_offset);
+    bool claims_success = verdict.kind == DISPOSITION_CONSUMED || verdict.kind == DISPOSITION_FIRST_COMMIT;
+    if (verdict.has_kind && claims_success && may_have_expired_letter(l, group))
+        verdict.kind = DISPOSITION_UNKNOWN;
     uint64_t offset, min, max;
     jw_object(l->w);
     jw_put_str(l->w, "group", group);
@@ -157,6 +192,8 @@ static void put_lite_group(struct listing *l, const struct light_queue *q, uint6
         jw_put_u64(l->w, "cursor", MAX(progress.offset, offset + 1));
         if (skip && skip->kind == DISPOSITION_SKIPPED)
             put_disposition(l->w, skip->kind, skip->earliest_ms, skip->latest_ms);
+        else if (may_have_expired_letter(l, group))
+            put_disposition(l->w, DISPOSITION_UNKNOWN, 0, 0);
         else
             jw_put_cstr(l->w, "disposition", offset >= progress.acked_from ? "consumed" : "lite");
     } else if (delivery) {

@@ -15,7 +15,7 @@ from archives import Archived, Unarchived, bounds
 from brokers import HEARTBEAT, OFFSET_PUT, STEADY, Replica, code_of, messages, run, until
 from mqadmin import admin, value
 
-SEND_BATCH, POP, REDELIVER, LETTERS_DISCARD = 320, 200050, 30160, 30163
+SEND_BATCH, FORBID, POP, REDELIVER, LETTERS_DISCARD = 320, 353, 200050, 30160, 30163
 INVALID_PARAMETER = 29
 HOUR_MS = 3600000
 
@@ -178,6 +178,36 @@ def test_groups_that_read_no_retries_are_refused(root):
     assert states("lite") == ["waiting"] and retries(client, "lite") == []
 
 
+def test_a_stopped_lite_pull_group_keeps_what_was_skipped(root):
+    """The other two groups read retries, and get theirs."""
+    _, client = start(root)
+    make_topic(client, "T")
+    client.mail("T", b"0", UNIQ_KEY="ID0")
+    make_topic(client, "%RETRY%push")
+    for group, topic in ("lite", "T"), ("push", "T"), ("push", "%RETRY%push"), ("pops", "T"):
+        client.commit(group, topic, 0)
+    assert pop(client, "pops") == [b"0"]
+    for group in "lite", "push", "pops":
+        admin("group", "skip", group, "--topic", "T", "--id", "ID0")
+        post.routed("%DLQ%" + group)
+    assert "start one" in admin("dlq", "resend", "lite", "--all", want=1)
+    assert states("lite") == ["waiting"]
+    for group in "push", "pops":
+        admin("dlq", "resend", group, "--all")
+        assert retries(client, group) == [0]
+
+
+def test_a_replay_obeys_a_ban(root):
+    _, client = start(root)
+    make_topic(client, "T")
+    client.mail("T", b"0")
+    join(client, "g")
+    client.call(FORBID, {"group": "g", "topic": "T", "readable": "false"})
+    assert "forbidden" in admin("group", "replay", "g", "--topic", "T", "--all", want=1)
+    client.call(FORBID, {"group": "g", "topic": "T", "readable": "true"})
+    assert replay("g", "--all")["replayed"] == 1
+
+
 def test_an_import_into_the_retry_topic_is_delivered(root):
     _, client = start(root)
     make_letters(client, "g", 2)
@@ -250,6 +280,31 @@ def test_carried_messages_return_and_settled_letters_expire(root):
     assert states("g") == ["waiting"] * 2 and not owing.losses(group)
     admin("dlq", "resend", "g", "--all")
     assert retries(client, "g") == [0, 2, 1, 2, 3]
+
+
+def test_an_expired_letter_leaves_no_proof_of_consumption(root):
+    """A slow group keeps the messages for longer than the letter."""
+
+    def reason(name):
+        return next(g["reason"] for g in value("message", "describe", "T", name)["groups"] if g["group"] == "g")
+
+    mqadmin.start_nameserver(root)
+    group = Unarchived(root, port=mqadmin.PORT, namesrvAddr=mqadmin.NAMESRV)
+    group.start()
+    mqadmin.await_registered(1, leaders=1)
+    client = post.Post(mqadmin.PORT)
+    make_topic(client, "T")
+    owing.subscribe(client, "slow", "T")
+    client.commit("g", "T", 0)
+    make_letters(client, "g", 1)
+    admin("dlq", "discard", "g", "--all")
+    assert reason("ID0") == "discarded"
+    client.mail("T", b"1", UNIQ_KEY="ID1")
+    join(client, "g")
+    client.call(OFFSET_PUT, {"consumerGroup": "g", "topic": "T", "queueId": 0, "commitOffset": 2, "bname": "broker-s"})
+    until(lambda: group.push_out() or bounds(client, "%DLQ%g")[0] == 1, "the letter goes")
+    reasons = [reason("ID0"), reason("ID1")]
+    assert reasons == ["beyond", "committed"], reasons
 
 
 def test_a_replay_goes_on_at_the_next_leader(root):

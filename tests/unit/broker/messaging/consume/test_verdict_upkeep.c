@@ -73,6 +73,33 @@ START_TEST(a_record_goes_with_its_messages)
 }
 END_TEST
 
+/* The next leader may still have the messages. */
+START_TEST(a_record_outlives_segments_that_only_this_leader_has_lost)
+{
+    commit("g", "T", 0, 4);
+    create_topic("Filler", 1, "");
+    rig_store_body("Filler", 0, clock_wall_ms(), str_of(filler(70000)));
+    state_trim(rig.f.state, state_needed_from(rig.f.state));
+    skip_ms(2 * SECOND_MS);
+    rig_settle();
+    ck_assert(first_range("g"));
+}
+END_TEST
+
+START_TEST(the_record_of_the_last_expired_letter_stays)
+{
+    create_topic("%DLQ%g", 1, "");
+    store_messages("%DLQ%g", 0, 2, "");
+    const struct disposition_queue q = {STR("g"), topic_named("%DLQ%g"), 0};
+    dispositions_record(rig.f.state, &q, 0, 1, DISPOSITION_RESENT);
+    dispositions_record(rig.f.state, &q, 1, 2, DISPOSITION_DISCARDED);
+    trim_log();
+    skip_ms(2 * SECOND_MS);
+    rig_settle();
+    ck_assert(!state_disposition(rig.f.state, &q, 0) && state_disposition(rig.f.state, &q, 1));
+}
+END_TEST
+
 START_TEST(a_filter_is_recorded_once_and_ends_when_only_others_come)
 {
     read_with("*");
@@ -100,6 +127,8 @@ int main(void)
     tcase_add_test(tc, a_start_is_known_only_for_a_consumer_that_shares_the_offsets);
     tcase_add_test(tc, a_commit_of_rocketmqs_tool_is_no_consumption);
     tcase_add_test(tc, a_record_goes_with_its_messages);
+    tcase_add_test(tc, a_record_outlives_segments_that_only_this_leader_has_lost);
+    tcase_add_test(tc, the_record_of_the_last_expired_letter_stays);
     tcase_add_test(tc, a_filter_is_recorded_once_and_ends_when_only_others_come);
     return run_suite(suite);
 }
