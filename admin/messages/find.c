@@ -160,8 +160,7 @@ int find_by_key(struct site site, const struct route_broker *b, struct search *s
 
 static bool is_wanted(const struct stored *m, const struct wanted_copy *want)
 {
-    return m->physical_offset > want->after && (!want->is_untried || m->reconsume_times == 0) &&
-           (!want->real_topic || str_is(message_property(m->properties, PROP_REAL_TOPIC), want->real_topic));
+    return m->physical_offset > want->after && (!want->is_untried || m->reconsume_times == 0);
 }
 
 static void take_copy(const struct stored *m, struct found_copy *out)

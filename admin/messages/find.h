@@ -33,10 +33,10 @@ int find_by_key(struct site site, const struct route_broker *b, struct search *s
 
 /* A message that was stored again has the name that its sender gave it (UNIQ_KEY). */
 struct wanted_copy {
-    const char *name, *real_topic; /* real_topic: where a parked copy will go; NULL: any */
-    int64_t after;                 /* behind this position in the log */
-    bool last;                     /* the newest copy, not the first */
-    bool is_untried;               /* only a copy that no consumer has sent back */
+    const char *name;
+    int64_t after;   /* behind this position in the log */
+    bool last;       /* the newest copy, not the first */
+    bool is_untried; /* only a copy that no consumer has sent back */
 };
 struct found_copy {
     int32_t queue_id, reconsume_times;

@@ -307,11 +307,26 @@ static int inquire(struct inquiry *q, const char *id, const char *topic, const c
     return 0;
 }
 
+/* Without a nameserver, an offset id names the only broker group that can be asked. */
+static int find_groups(struct site site, const char *id, struct route **out, struct err *err)
+{
+    if (site.namesrv->count > 0)
+        return site_brokers(site, out, err);
+    struct route_broker named;
+    uint64_t position;
+    int rc = find_place(site, id, &named, &position, err);
+    if (rc != 0)
+        return rc;
+    *out = mem_new(1, sizeof **out + sizeof named);
+    (*out)->brokers[(*out)->broker_count++] = named;
+    return 0;
+}
+
 int inquire_life(struct site site, const char *id, const char *topic, const char *trace_topic,
                  struct life *out, struct err *err)
 {
     struct inquiry q = {.site = site, .life = out, .all_copies = out->gap_count == 0};
-    int rc = site_brokers(site, &q.cluster, err);
+    int rc = find_groups(site, id, &q.cluster, err);
     if (rc != 0)
         return rc;
     rc = inquire(&q, id, topic, trace_topic, err);

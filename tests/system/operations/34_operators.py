@@ -82,24 +82,30 @@ def test_the_id_that_a_sender_made(root):
 
 
 def test_who_has_consumed_a_transaction(root):
-    """One group has, one has given the message back and gets it again, one has given it up, one is not there yet."""
+    """One group has. The others have given it back, given it up, not come so far, or been moved past it."""
     client = start(root).leader().client()
     client.put("T", b"before")
     name, place = half(client, "shop", b"paid")
     end(client, place, COMMIT)
     message = value("txStatus", "-i", name)["message"]
     assert (message["queueId"], message["queueOffset"]) == (0, 1), message
-    for group, offset in (("done", 2), ("again", 2), ("dead", 2), ("slow", 1)):
-        client.call(brokers.OFFSET_PUT, {"consumerGroup": group, "topic": "T", "queueId": 0, "commitOffset": offset})
+    for group, offset in (("done", 2), ("again", 2), ("dead", 2), ("slow", 1), ("reset", 1)):
+        for at in 0, offset:
+            queue = {"consumerGroup": group, "topic": "T", "queueId": 0, "bname": "broker-s"}
+            client.call(brokers.OFFSET_PUT, queue | {"commitOffset": at})
+    admin("updateSubGroup", "-c", "DefaultCluster", "-g", "reset")
+    admin("group", "reset", "reset", "--topic", "T", "--to", "end", "--discard")
     give_back(client, "T", 0, 1, "again", 0)
     give_back(client, "T", 0, 1, "dead", -1)
-    want = {"done": ("CONSUMED", 0), "again": ("WAITS_FOR_RETRY", 1), "dead": ("DEAD_LETTER", 1), "slow": ("NOT_YET", 0)}
+    want = {"done": ("CONSUMED", 0), "again": ("WAITS_FOR_RETRY", 1), "dead": ("DEAD_LETTER", 1), "slow": ("NOT_YET", 0),
+            "reset": ("RESET", 0)}
 
-    def seen(message_id):
-        groups = value("txStatus", "-i", message_id)["consumerGroups"]
+    def seen(message_id, **options):
+        groups = json.loads(admin("txStatus", "-i", message_id, "--json", **options))["consumerGroups"]
         return {g["group"]: (g["status"], g["failures"]) for g in groups if g["group"] in want}
 
     assert seen(name) == want, seen(name)
+    assert seen(name, namesrv=False) == want
     assert seen(message["offsetMsgId"]) == want  # by the id that a consumer sees
     assert "offset 1" in admin("txStatus", "-i", name) and "WAITS_FOR_RETRY" in admin("txStatus", "-i", name)
     other = value("sendMessage", "-t", "T", "-p", "x")["offsetMsgId"]

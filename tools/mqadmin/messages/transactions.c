@@ -5,11 +5,11 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "admin/messages/inquiry.h"
 #include "admin/messages/transactions.h"
 #include "admin/messages/waiting.h"
 #include "admin/operations.h"
 #include "admin/plans/transactions.h"
-#include "client/message/wire.h"
 #include "common/base/clock.h"
 #include "common/base/escape.h"
 #include "common/json/json_put.h"
@@ -136,62 +136,44 @@ static const struct admin_verb tx_list_verb = {
 
 /* ---- txStatus ---- */
 
-/* How far a consumer group is with the message. */
-struct consumed {
-    const char *status;
-    int64_t failures; /* so often was it given back */
-};
-
-static bool has_passed(struct admin *a, const struct route_broker *b, const char *group, const char *topic,
-                       int64_t queue_id, int64_t offset)
+/* It is the state that `message describe` tells, in this command's words. */
+static const char *status_of(const struct life *l, struct str group)
 {
-    struct remoting_out q;
-    struct answer r;
-    struct err err;
-    wire_about_queue(&q, QUERY_CONSUMER_OFFSET, group, topic, queue_id);
-    request_physical(&q);
-    if (site_ask_group(a->site, b, &q, STR(""), &r, &err) != 0)
-        return false; /* it has no offset there */
-    bool passed = answer_i64(&r, "offset", -1) > offset;
-    answer_release(&r);
-    return passed;
+    static const char *const words[][2] = {
+        {"finished", "CONSUMED"}, {"retrying", "WAITS_FOR_RETRY"}, {"dead", "DEAD_LETTER"},
+        {"resent", "RESENT"},     {"discarded", "DISCARDED"},      {"skipped", "SKIPPED"},
+        {"reset", "RESET"},       {"filtered", "FILTERED"},        {"passed", "PASSED"}};
+    const struct life_group *g = l->groups, *end = g + l->group_count;
+    while (g < end && !str_is(group, g->name))
+        g++;
+    for (size_t i = 0; g < end && i < sizeof words / sizeof words[0]; i++)
+        if (strcmp(g->state, words[i][0]) == 0)
+            return words[i][1];
+    return "NOT_YET";
 }
 
-/* What a consumer gives back is stored three times over: it waits in SCHEDULE_TOPIC_XXXX, comes again from
- * %RETRY%group, and ends in %DLQ%group. */
-static int look_at_group(struct admin *a, const struct route_broker *b, const struct half_facts *h,
-                         const char *group, const struct found_copy *message, struct consumed *out,
-                         struct err *err)
+/* Counts how often the group has given the message back, or given it up. */
+static int64_t failures_of(const struct life *l, struct str group)
 {
-    char retry[300], dead[300];
-    struct found_copy again, last;
-    snprintf(retry, sizeof retry, "%s%s", RETRY_PREFIX, group);
-    snprintf(dead, sizeof dead, "%s%s", DLQ_PREFIX, group);
-    struct wanted_copy want = {.name = h->name, .after = message->position, .last = true};
-    *out = (struct consumed){"CONSUMED", 0};
-    int rc = find_copy(a->site, b, dead, &want, &last, err);
-    if (rc == 0) {
-        *out = (struct consumed){"DEAD_LETTER", last.reconsume_times};
-        return 0;
+    int64_t count = 0;
+    for (const struct life_event *e = l->events; e < l->events + l->event_count; e++)
+        count +=
+            str_is(group, e->group) && (strcmp(e->what, "given back") == 0 || strcmp(e->what, "dead") == 0);
+    return count;
+}
+
+static void show_group(const struct admin *a, const struct life *l, struct str group, struct admin_out *json)
+{
+    if (!a->json) {
+        escape_printf("%-48.*s  %-16s  %" PRId64 "\n", (int)group.len, group.p, status_of(l, group),
+                      failures_of(l, group));
+        return;
     }
-    rc = rc == ERR_NOT_FOUND ? find_copy(a->site, b, retry, &want, &again, err) : rc;
-    if (rc != 0 && rc != ERR_NOT_FOUND)
-        return rc;
-    bool came_again = rc == 0;
-    if (came_again) {
-        out->failures = again.reconsume_times;
-        want.after = again.position;
-    }
-    want.real_topic = retry;
-    rc = find_copy(a->site, b, TOPIC_DELAYED, &want, &last, err);
-    if (rc == 0)
-        *out = (struct consumed){"WAITS_FOR_RETRY", last.reconsume_times};
-    else if (rc != ERR_NOT_FOUND)
-        return rc;
-    else if (came_again ? !has_passed(a, b, group, retry, 0, again.queue_offset)
-                        : !has_passed(a, b, group, h->topic, message->queue_id, message->queue_offset))
-        out->status = "NOT_YET";
-    return 0;
+    jw_object(&json->w);
+    jw_put_str(&json->w, "group", group);
+    jw_put_cstr(&json->w, "status", status_of(l, group));
+    jw_put_i64(&json->w, "failures", failures_of(l, group));
+    jw_end_object(&json->w);
 }
 
 /* Each group that reads the topic. */
@@ -203,24 +185,13 @@ static int show_groups(struct admin *a, const struct route_broker *b, const stru
     int rc = site_group_json(a->site, b, &q, &doc, err);
     if (rc != 0)
         return rc;
-    if (!a->json)
+    struct life life = {0};
+    rc = inquire_life(a->site, message->id, h->topic, TOPIC_TRACE, &life, err);
+    if (rc == 0 && !a->json)
         escape_printf("\n%-48s  %-16s  %s\n", "#Consumer Group", "#Status", "#Failures");
-    for (const struct json *name = site_first(doc, "groupList"); name && rc == 0; name = name->next) {
-        char group[256];
-        struct consumed c;
-        if (!str_copy(json_str(name), group, sizeof group))
-            continue;
-        rc = look_at_group(a, b, h, group, message, &c, err);
-        if (rc == 0 && a->json) {
-            jw_object(&json->w);
-            jw_put_cstr(&json->w, "group", group);
-            jw_put_cstr(&json->w, "status", c.status);
-            jw_put_i64(&json->w, "failures", c.failures);
-            jw_end_object(&json->w);
-        } else if (rc == 0) {
-            escape_printf("%-48s  %-16s  %" PRId64 "\n", group, c.status, c.failures);
-        }
-    }
+    for (const struct json *name = site_first(doc, "groupList"); name && rc == 0; name = name->next)
+        show_group(a, &life, json_str(name), json);
+    life_release(&life);
     json_free(doc);
     return rc;
 }
