@@ -21,7 +21,6 @@
 
 #define CRC_MASK          0x7FFFFFFFu /* UtilAll.crc32 */
 #define VERSION_NODES_MAX 64u
-#define RETURN_MS         1000u /* Running brokers register within this time after a start. */
 /* A larger body leaves free memory behind, which is given back to the system. */
 #define TRIM_BYTES (1024u * 1024)
 
@@ -87,7 +86,7 @@ static int read_registration(const struct request *req, struct routes_registrati
         .cluster_id = cluster_id_parse(remoting_str(cmd, FIELD_CLUSTER_ID)),
         .was_accepted = remoting_bool_or(cmd, FIELD_WAS_ACCEPTED, false),
         .was_refused = remoting_bool_or(cmd, FIELD_WAS_REFUSED, false),
-        .is_early = loop_now_ms(ns->loop) < ns->started_ms + RETURN_MS,
+        .is_early = nameserver_is_early(ns),
         .was_elsewhere = remoting_bool_or(cmd, FIELD_WAS_ELSEWHERE, false),
         .has_epoch = remoting_has(cmd, FIELD_GROUP_EPOCH),
         .epoch = remoting_i64_or(cmd, FIELD_GROUP_EPOCH, 0),

@@ -58,13 +58,16 @@ void handle_cluster(struct request *req)
         return;
     struct bld body = bld_of(BODY_MAX_BYTES);
     routes_cluster_json(ns->routes, came_by(req), &body);
-    if (ns->strangers.count == 0 || body.full) {
+    if (body.full) {
         reply_body(&req->reply, &body);
         return;
     }
     struct remoting_out out;
-    reply_begin(&req->reply, &out, RC_SUCCESS, STR(""));
-    remoting_put_i64(&out, KEY_STRANGERS, ns->strangers.count);
+    reply_begin(&req->reply, &out, RC_SUCCESS, (struct str){NULL, 0});
+    if (ns->strangers.count > 0)
+        remoting_put_i64(&out, KEY_STRANGERS, ns->strangers.count);
+    if (nameserver_is_early(ns))
+        remoting_put_bool(&out, FIELD_IS_EARLY, true);
     reply_out(&req->reply, &out, bld_take(&body));
 }
 

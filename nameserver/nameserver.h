@@ -72,6 +72,14 @@ static inline uint64_t nameserver_now_ms(const struct nameserver *ns)
     return (now_ms < ns->scan_due_ms ? now_ms : ns->scan_due_ms) - ns->slept_ms;
 }
 
+#define NAMESERVER_RETURN_MS 1000u /* Running brokers register within this time after a start. */
+
+/* Returns true while groups that were running before this nameserver started may still be to come. */
+static inline bool nameserver_is_early(const struct nameserver *ns)
+{
+    return loop_now_ms(ns->loop) < ns->started_ms + NAMESERVER_RETURN_MS;
+}
+
 /* health.c: the HTTP port, when there is one. */
 int health_open(struct nameserver *ns, struct err *err) MUSTCHECK;
 /* Appends the text of /metrics. `user` is the nameserver. */

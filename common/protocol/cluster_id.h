@@ -23,6 +23,9 @@
 /* A nameserver or a broker sets this in a response if it takes the sender for a stranger. */
 #define FIELD_STRANGER "lmqStranger"
 
+/* A nameserver sets this in its list of groups while it is so new that running ones may be missing. */
+#define FIELD_IS_EARLY "isEarly"
+
 /* A nameserver lists the brokers that it refuses under this key, each with one of the two kinds. */
 #define KEY_STRANGERS          "strangers"
 #define STRANGER_OTHER_CLUSTER "otherCluster"

@@ -1,8 +1,8 @@
 /*
  * id_chooser.c - asks the nameservers for the cluster's running and absent groups, and then proposes a random id.
  *
- * A nameserver that has just started may not list every group yet. So all are asked, and each that answers must list
- * this group. Of two groups that begin to ask, the later then sees the earlier.
+ * A nameserver that has just started may not list every group yet. So all are asked, and each that answers must be
+ * past its start and list this group. Of two groups that begin to ask, the later then sees the earlier.
  */
 #include "broker/cluster/catalogue/id_chooser.h"
 
@@ -98,7 +98,9 @@ static void on_list(void *arg, bool is_fresh)
     struct id_chooser *c = arg;
     if (is_fresh) {
         c->answered++;
-        c->lacks_answer = c->nameservers.count > 0 && !links_is_listed(c->links, c->f->settings->broker_name);
+        c->lacks_answer =
+            links_is_list_early(c->links) ||
+            (c->nameservers.count > 0 && !links_is_listed(c->links, c->f->settings->broker_name));
         links_visit_cluster(c->links, check_listed, c);
     }
     if (is_fresh && !c->lacks_answer)

@@ -70,7 +70,7 @@ struct links {
     struct timer timer;
     struct list_waiter *list_waiters;
     uint64_t asked_ms, listed_ms; /* 0: never */
-    bool is_asking, is_stopped;
+    bool is_asking, is_stopped, is_list_early;
     struct remoting_cmd scratch;
 };
 
@@ -142,8 +142,10 @@ static void on_list(void *arg, int err, const struct remoting_cmd *response)
     struct json_doc *doc = NULL;
     bool is_fresh = err == 0 && response->code == RC_SUCCESS &&
                     json_parse(response->body, CLUSTER_NODES_MAX, &doc, NULL) == 0;
-    if (is_fresh)
+    if (is_fresh) {
         read_list(links, json_root(doc));
+        links->is_list_early = remoting_bool_or(response, FIELD_IS_EARLY, false);
+    }
     json_free(doc);
     links->is_asking = false;
     struct list_waiter *waiters = links->list_waiters;
@@ -192,6 +194,11 @@ bool links_is_listed(const struct links *links, const char *broker)
 {
     const struct link *link = find_link(links, str_of(broker));
     return link && link->is_listed;
+}
+
+bool links_is_list_early(const struct links *links)
+{
+    return links->is_list_early;
 }
 
 const char *links_address(const struct links *links, const char *broker)

@@ -37,6 +37,8 @@ void links_refresh(struct links *links, uint32_t max_age_ms, void (*done)(void *
 /* Calls `visit` for each other group of this cluster on that list. */
 void links_visit_cluster(const struct links *links, void (*visit)(void *arg, const char *broker), void *arg);
 bool links_is_listed(const struct links *links, const char *broker);
+/* Returns true if that list is from a nameserver which had just started, and so may lack running groups. */
+bool links_is_list_early(const struct links *links);
 /* Returns the address that was last dialed for the group, or an empty one. It is lent. */
 const char *links_address(const struct links *links, const char *broker);
 

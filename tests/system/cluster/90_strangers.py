@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
@@ -23,7 +24,7 @@ from static_topics import Cluster
 
 STATUS, JOIN, ROUTE, CLUSTER_INFO, TOPIC_CONFIG, OFFSET_PUT, READERS = 30122, 30126, 105, 106, 351, 15, 300
 KV_PUT = 100
-ASK_ALL_S = 30
+ASK_ALL_S, RETURN_S = 30, 0.99
 OTHER_PORT, OTHER_HTTP = NAMESRV_PORT + 1, NAMESRV_PORT + 2
 OTHER = f"127.0.0.1:{OTHER_PORT}"
 ID = "00c0ffee00c0ffee"
@@ -194,6 +195,18 @@ def groups_agree_while_a_nameserver_knows_only_one(root):
     assert status(b)["clusterId"] == ""
     a.process.send_signal(signal.SIGCONT)
     assert id_of(a, b) == first
+
+
+def no_id_is_chosen_before_running_groups_can_return_to_a_new_nameserver(root):
+    cluster = Cluster(root, "a", running="-")
+    cluster.namesrv.kill()
+    cluster.namesrv.wait()
+    a = launch(*replicas_of(cluster))
+    a.client().put("T", b"x")
+    began = time.monotonic()
+    cluster.start_nameserver(root)
+    id_of(a)
+    assert time.monotonic() - began >= RETURN_S
 
 
 @long_case
@@ -658,6 +671,7 @@ def a_profile_refuses_another_cluster(root):
 TESTS = (groups_that_start_together_agree, groups_agree_after_a_late_nameserver, new_groups_wait_for_one_that_is_down,
          groups_agree_while_a_nameserver_knows_only_one, a_group_inherits_an_admin_who_is_created_after_they_have_met,
          a_group_that_only_the_second_nameserver_lists_does_not_block_the_id,
+         no_id_is_chosen_before_running_groups_can_return_to_a_new_nameserver,
          the_setting_gives_the_id, an_upgrade_gives_one_id_while_a_group_is_down, the_nameserver_keeps_staging_out,
          an_empty_namesake_never_gets_the_name, a_namesake_under_another_cluster_name_never_gets_the_name,
          a_join_without_the_clusters_nameservers_is_not_done,
