@@ -93,7 +93,14 @@ static void carry_log(struct dl_node *n, const struct dl_update *u, const struct
 
 static void send_now(struct dl_node *n, const struct dl_msg *msg)
 {
-    n->transport->send(n->transport->impl, msg, NULL, 0);
+    struct dl_msg out = *msg;
+    if (out.type ==
+        DL_MSG_PUSH_RSP) { /* At full speed, the reserve does not last until the next look at the disk. */
+        struct dl_space space;
+        dl_store_space(n->store, &space);
+        out.push_rsp.lacks_room = !space.room;
+    }
+    n->transport->send(n->transport->impl, &out, NULL, 0);
 }
 
 static void hold(struct dl_node *n, const struct dl_msg *msg)

@@ -416,6 +416,7 @@ void dl_core_view(const struct dl_core *core, struct dl_core_view *view)
         .last_term = trail_last_term(&core->trail),
         .term_start = core->term_start,
         .forgotten = core->role == DL_FOLLOWER ? core->forgotten : 0,
+        .leader_begin = core->role == DL_FOLLOWER && !core->superseded ? core->leader_begin : 0,
         .joined = core->hard.joined,
         .fenced = core->hard.fenced,
         .in_doubt = doubt_holds(core),

@@ -232,6 +232,8 @@ struct dl_core_view {
     /* Follower: the leader has forgotten this entry and all before it, and our log lacks it. Only a snapshot helps. 0:
      * that is not so, or not known. */
     dl_index_t forgotten;
+    dl_index_t
+        leader_begin;  /* Follower: the first entry that the leader still has, or 0 if that is not known. */
     bool joined;       /* counts in majorities */
     bool fenced;       /* see dl_hard */
     bool in_doubt;     /* see dl_hard */
@@ -271,8 +273,9 @@ struct dl_peer_view {
     bool comparing; /* it is not known yet where the logs agree */
     bool joined;    /* it counts in majorities */
     bool is_barred;
-    bool foreign;   /* Its store is of another history. */
-    bool caught_up; /* it has stored what was committed a second ago; only dl_node_peer_view sets this */
+    bool lacks_room; /* see dl_push_rsp; false for the leader itself */
+    bool foreign;    /* Its store is of another history. */
+    bool caught_up;  /* it has stored what was committed a second ago; only dl_node_peer_view sets this */
 };
 bool dl_core_peer_view(const struct dl_core *core, dl_peer_t peer, struct dl_peer_view *view);
 

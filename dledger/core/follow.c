@@ -163,8 +163,10 @@ void follow_on_push(struct dl_core *core, const struct dl_event *event)
         return;
     doubt_on_push(core, msg);
     core->leader_promoted = msg->promoted;
-    if (req->push != DL_PUSH_APPEND)
+    if (req->push != DL_PUSH_APPEND) {
         core->source = req->source;
+        core->leader_begin = req->begin;
+    }
     /* Our disk still writes entries that must go. We ask for the leader's when it has finished
      * (follow_on_persisted). */
     if (req->push == DL_PUSH_APPEND && core->conflict_waits)

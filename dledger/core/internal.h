@@ -121,11 +121,11 @@ struct dl_core {
     bool superseded;
 
     /* Follower. */
-    uint64_t heard_ms;    /* when the leader of our term last spoke; 0: not yet */
-    uint64_t echo_ms;     /* newest sent_ms of our leader */
-    dl_index_t verified;  /* our log equals the leader's up to here; no more is acknowledged or committed */
-    dl_index_t acked;     /* newest match that the leader was told */
-    dl_index_t forgotten; /* see dl_core_view */
+    uint64_t heard_ms;   /* when the leader of our term last spoke; 0: not yet */
+    uint64_t echo_ms;    /* newest sent_ms of our leader */
+    dl_index_t verified; /* our log equals the leader's up to here; no more is acknowledged or committed */
+    dl_index_t acked;    /* newest match that the leader was told */
+    dl_index_t forgotten, leader_begin; /* see dl_core_view */
     dl_term_t leader_promoted;
     bool conflict_waits; /* entries that the leader lacks go once our disk has caught up with them */
     struct dl_source source;

@@ -55,8 +55,8 @@ struct progress {
     uint64_t lost_ms;     /* when its connection was last lost; 0: not yet. Invariant: lease_ms > it, or 0 */
 
     enum dl_rank rank;
-    bool disk_full; /* by its newest word */
-    bool foreign;   /* Its store is of another history, so it gets no pushes on this connection. */
+    bool disk_full, lacks_room; /* by its newest word */
+    bool foreign; /* Its store is of another history, so it gets no pushes on this connection. */
 
     /* False: its store is new, or it has lost it (join.c), and it counts in no majority. Known from its first
      * word in this term on; before that nothing of it counts anyway, as match and lease_ms are 0. */

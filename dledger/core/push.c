@@ -207,6 +207,7 @@ void push_on_reply(struct dl_core *core, const struct dl_event *event)
         return;
     note_answer(core, progress);
     progress->disk_full = rsp->disk_full;
+    progress->lacks_room = rsp->lacks_room;
     progress->rank = rsp->rank;
     /* From when it got that push on, the peer refuses other candidates: its part of our lease (dissertation 6.4.1).
      * What was sent before its connection was lost does not count, see push_on_unsent. */
@@ -276,7 +277,7 @@ static void say_push(struct dl_core *core, uint32_t slot, enum dl_push push, dl_
         .prev_index = prev,
         .prev_term = trail_term(&core->trail, prev),
         .commit = core->commit,
-        .begin = push == DL_PUSH_COMPARE ? core->trail.begin : 0,
+        .begin = core->trail.begin,
         .end = core->trail.last,
         .admit = push == DL_PUSH_COMMIT && join_may_admit(core, slot),
         .sent_ms = core->now_ms,
@@ -388,6 +389,7 @@ bool dl_core_peer_view(const struct dl_core *core, dl_peer_t peer, struct dl_pee
         .joined = self || progress->joined,
         .is_barred = (self ? core->opts.rank : progress->rank) == DL_RANK_BARRED,
         .foreign = !self && progress->foreign,
+        .lacks_room = !self && progress->lacks_room,
     };
     return true;
 }

@@ -42,7 +42,7 @@ void core_become_follower(struct dl_core *core, dl_term_t term, dl_peer_t leader
     core->handover.target = DL_NOBODY;
     /* What is committed is in every later leader's log (leader completeness, paper 5.4). */
     core->verified = core->commit;
-    core->forgotten = 0;
+    core->forgotten = core->leader_begin = 0;
     core->acked = 0;
     core->echo_ms = 0;
     core->conflict_waits = false;

@@ -185,7 +185,7 @@ struct dl_push_req {
     dl_term_t prev_term;     /* ... with this term */
     dl_index_t first, last;  /* APPEND; the bytes travel beside the message */
     dl_index_t commit;       /* leader's commit index */
-    dl_index_t begin;        /* COMPARE: the first entry that the leader still has; 0: an older program */
+    dl_index_t begin;        /* COMMIT, COMPARE: the first entry that the leader still has; 0: not told */
     dl_index_t end;          /* COMMIT, COMPARE: the leader's last entry; 0: an older program */
     bool admit;              /* COMMIT: "you have joined, if you have all up to prev_index on disk" */
     uint64_t sent_ms;        /* leader's monotonic clock at sending; its lease is counted from there */
@@ -200,7 +200,8 @@ struct dl_push_rsp {
      * tells the leader that the follower has restarted, and that its disk may be empty once more. 0 after it
      * has joined. */
     uint64_t life;
-    bool disk_full; /* if it led, it would take no messages */
+    bool disk_full;  /* if it led, it would take no messages */
+    bool lacks_room; /* Its log cannot get another file (dl_space.room). The host sets this. */
     enum dl_rank rank;
     dl_index_t agreed;     /* its log is known to equal the leader's up to here; maybe not on disk */
     dl_term_t agreed_term; /* of that entry; 0: not known, or an older program */

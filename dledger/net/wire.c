@@ -233,6 +233,7 @@ wire_push_rsp wire_of_push_rsp(const struct dl_msg *m)
     w.joined = rsp->joined;
     w.life = rsp->life;
     w.disk_full = rsp->disk_full;
+    w.lacks_room = rsp->lacks_room;
     w.rank = rsp->rank;
     w.agreed = rsp->agreed;
     w.agreed_term = rsp->agreed_term;
@@ -355,6 +356,7 @@ int wire_push_rsp_msg(const wire_push_rsp *w, dl_peer_t from, dl_peer_t to, stru
                                          .joined = w->joined,
                                          .life = w->life,
                                          .disk_full = w->disk_full,
+                                         .lacks_room = w->lacks_room,
                                          .rank = (enum dl_rank)((w->rank > 0) - (w->rank < 0)),
                                          .agreed = w->agreed,
                                          .agreed_term = w->agreed_term,

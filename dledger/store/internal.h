@@ -222,11 +222,12 @@ struct shared {
     pthread_cond_t left; /* `running` has changed */
     uint32_t running;    /* jobs between store_enter and store_leave */
     bool failed, closing;
-    struct queue queue; /* what waits for the flush worker */
-    bool flush_waiting; /* a flush job is submitted and has not begun */
-    bool sync_wanted;   /* the next flush job syncs, whatever it writes */
-    bool mark_wanted;   /* The next flush job refreshes the flush mark if it has nothing else to write. */
-    bool disk_full;     /* the head of the queue waits for room */
+    struct queue queue;     /* what waits for the flush worker */
+    bool flush_waiting;     /* a flush job is submitted and has not begun */
+    bool sync_wanted;       /* the next flush job syncs, whatever it writes */
+    bool mark_wanted;       /* The next flush job refreshes the flush mark if it has nothing else to write. */
+    bool disk_full;         /* the head of the queue waits for room */
+    bool awaits_checkpoint; /* No segment can be trimmed before the owner has written one. */
     struct hard_wish hard_wanted;
     struct spare spares[STORE_SPARES_MAX];
     uint32_t spare_count, spare_next_id;
@@ -348,7 +349,9 @@ void spare_release(struct dl_store *s);                     /* at close: the des
 void spare_adopt(struct dl_store *s, uint32_t id);          /* at open, blocking: a file found */
 void spare_start(struct dl_store *s);                       /* loop: make a file when none is ready */
 void spare_retire(struct dl_store *s, struct segment *seg); /* loop: a trimmed segment */
-void spare_retire_next(struct dl_store *s);                 /* loop: when a reader let go of one */
+/* Removes spare files while the disk lacks half of the room that is left to the checkpoint. Any worker. */
+void spare_yield(struct dl_store *s);
+void spare_retire_next(struct dl_store *s); /* loop: when a reader let go of one */
 /* Flush worker: a file with room for `bytes`, at most a segment's; the caller's until it is named or given back. 0 or
  * -errno. */
 int spare_take(struct dl_store *s, uint64_t bytes, struct spare *spare) MUSTCHECK;

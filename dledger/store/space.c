@@ -27,6 +27,13 @@ void dl_store_space(struct dl_store *s, struct dl_space *space)
     pthread_mutex_unlock(&s->shared.mutex);
 }
 
+void dl_store_note_checkpoint(struct dl_store *s, dl_index_t index)
+{
+    pthread_mutex_lock(&s->shared.mutex);
+    s->shared.awaits_checkpoint = s->log.seg_count > 1 && s->log.segs[0]->last >= index;
+    pthread_mutex_unlock(&s->shared.mutex);
+}
+
 /* A snapshot links all sealed segments from the oldest on, so the oldest tells. If it cannot be opened, the last
  * answer stands. */
 static void look_for_link(struct dl_store *s)
@@ -48,6 +55,7 @@ static void look_run(struct job *job)
     struct disk_space space;
     if (!store_enter(s))
         return;
+    spare_yield(s);
     int rc = s->disk->ops->space(s->disk, &space);
     if (rc == 0)
         store_note_space(s, &space);

@@ -14,7 +14,8 @@
  *
  * A full disk: no other file can be made, and the one kept ready becomes the reserve. As soon as that is known the
  * owner takes no more messages (store.h, dl_space). What is left of the current segment, and then the reserve, are
- * for elections and offsets, which need little.
+ * for elections and offsets, which need little. If other programs take the rest of the disk, the state's checkpoint
+ * gets the room of trimmed segments first, since only a checkpoint lets more of them go.
  */
 #include <errno.h>
 #include <string.h>
@@ -104,6 +105,31 @@ static void spare_keep_own(struct dl_store *s, const struct spare *spare)
         spare_give_back(s, spare);
     else
         spare_remove(s, spare);
+}
+
+static bool take_surplus(struct dl_store *s, struct spare *spare)
+{
+    pthread_mutex_lock(&s->shared.mutex);
+    bool some = s->shared.spare_count > (s->shared.awaits_checkpoint ? 0 : 1);
+    if (some)
+        *spare = s->shared.spares[--s->shared.spare_count];
+    pthread_mutex_unlock(&s->shared.mutex);
+    return some;
+}
+
+void spare_yield(struct dl_store *s)
+{
+    struct disk_space space;
+    struct spare spare;
+    while (s->disk->ops->space(s->disk, &space) == 0 &&
+           space.available < STORE_LEAVE_FREE * s->opts.segment_bytes / 2 && take_surplus(s, &spare)) {
+        spare_remove(s, &spare);
+        int rc = s->disk->ops->sync_dir(s->disk, SEGMENT_DIR); /* Its blocks may not be free before. */
+        if (rc != 0) {
+            store_fail(s, SEGMENT_DIR, "fsync of the directory", rc);
+            return;
+        }
+    }
 }
 
 /* ---- keeping one ready ---- */
@@ -209,6 +235,8 @@ static void retire_run(struct job *job)
         rc = recycle(s, path);
     if (rc != 0)
         store_fail(s, path, "removal", rc);
+    else
+        spare_yield(s);
     store_leave(s);
 }
 

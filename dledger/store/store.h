@@ -252,6 +252,9 @@ void dl_store_look(struct dl_store *s);
 
 /* Retention: forget whole segments whose entries are all before `index`. Their files are used again or removed. */
 void dl_store_trim(struct dl_store *s, dl_index_t index);
+/* The owner's checkpoint has reached this entry. While it keeps every segment from being trimmed, it has a better right
+ * to the last room on the disk than the log's reserve has. */
+void dl_store_note_checkpoint(struct dl_store *s, dl_index_t index);
 /* Save with the hard state where the log begins now. dl_store_trim does so before a file goes. So a log that begins
  * behind its note at a start has lost segments, unless an older program, which notes 0, has trimmed it. */
 void dl_store_note_begin(struct dl_store *s);

@@ -246,14 +246,14 @@ static void show_tunables(const struct world *w)
         "replicas=%u election=%u-%u heartbeat=%u segment=%llu cache=%llu window=%u/%u preferred=n%d "
         "net=%llu-%llu us loss=%.2f "
         "dup=%.2f reorder=%.2f disk=%llu-%llu us slow=%.2f/%llu us producers=%u*%u queues=%u think=%llu "
-        "us body=%u",
+        "us body=%u disk_full=%d trim=%d",
         t->replicas, t->election_min_ms, t->election_max_ms, t->heartbeat_ms,
         (unsigned long long)t->segment_bytes, (unsigned long long)t->cache_bytes, t->window_entries,
         t->window_bytes, (int)t->preferred - 1, (unsigned long long)t->net_min_us,
         (unsigned long long)t->net_max_us, t->loss, t->duplicate, t->reorder,
         (unsigned long long)t->disk_min_us, (unsigned long long)t->disk_max_us, t->disk_slow,
         (unsigned long long)t->disk_slow_us, t->producers, t->send_window, t->queues,
-        (unsigned long long)t->think_us, t->body_max);
+        (unsigned long long)t->think_us, t->body_max, t->disk_full, t->trim);
 }
 
 static void print_failure(const struct options *o, uint64_t seed, const char *fmt, ...)

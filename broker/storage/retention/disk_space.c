@@ -23,6 +23,7 @@ struct disk_space_watch {
     const struct state *state;
     struct dl_store *store;
     struct dl_node *node;
+    const struct front *f;
     struct timer timer;
     /* There was room at this loop time. Asking the store for each message would take its lock. */
     uint64_t roomy_ms;
@@ -100,7 +101,7 @@ bool disk_space_allows_carrying(const struct disk_space_watch *w, uint64_t bytes
            copied_bytes(w, &space) + bytes <= disk_space_for_carrying(w);
 }
 
-static bool is_short_now(struct disk_space_watch *w, const char **why)
+bool disk_space_is_short_here(struct disk_space_watch *w, const char **why)
 {
     struct dl_space space;
     dl_store_space(w->store, &space);
@@ -115,10 +116,35 @@ static bool is_short_now(struct disk_space_watch *w, const char **why)
     return true;
 }
 
+/* Sends must not use up the reserve of a follower without which nothing is committed, not even a deletion. */
+static bool needs_full_follower(struct disk_space_watch *w, const char **why)
+{
+    const struct front *f = w->f;
+    uint32_t voters = 0, roomy = 1;
+    dl_peer_t full = DL_NOBODY;
+    for (uint32_t i = 0; i < f->members->count; i++) {
+        dl_peer_t id = f->members->id[i];
+        struct dl_peer_view v;
+        voters += f->members->voter[i];
+        if (!f->members->voter[i] || id == f->self || !dl_node_peer_view(f->node, id, &v) || !v.joined)
+            continue;
+        if (v.lacks_room)
+            full = id;
+        else
+            roomy += v.caught_up;
+    }
+    if (full == DL_NOBODY || roomy > voters / 2)
+        return false;
+    snprintf(w->why, sizeof w->why, "replica n%u has no room for its log, and the quorum needs it", full - 1);
+    *why = w->why;
+    return true;
+}
+
 bool disk_space_is_short(struct disk_space_watch *w, const char **why)
 {
     uint64_t now_ms = loop_now_ms(w->loop);
-    bool is_short = now_ms != w->roomy_ms && is_short_now(w, why);
+    bool is_short =
+        now_ms != w->roomy_ms && (disk_space_is_short_here(w, why) || needs_full_follower(w, why));
     w->roomy_ms = is_short ? UINT64_MAX : now_ms;
     return is_short;
 }
@@ -127,7 +153,7 @@ static void on_time(void *arg)
 {
     struct disk_space_watch *w = arg;
     const char *why = "";
-    bool is_short = is_short_now(w, &why);
+    bool is_short = disk_space_is_short_here(w, &why);
     if (is_short && !w->told)
         LOG_ERROR("disk is full: no more messages are taken", "why=\"%s\"", why);
     else if (!is_short && w->told)
@@ -147,6 +173,7 @@ struct disk_space_watch *disk_space_new(const struct front *f)
     w->state = f->state;
     w->store = f->store;
     w->node = f->node;
+    w->f = f;
     timer_init(&w->timer, f->loop, on_time, w);
     timer_start(&w->timer, 0);
     return w;

@@ -1,6 +1,8 @@
 /* forget.c - see forget.h. */
 #include "broker/storage/retention/forget.h"
 
+#include <sys/param.h>
+
 /* It has lost its disk, and needs the log from an entry on that is gone. To keep the rest does not help it, and would
  * fill the disks of the others until they take no more messages either: it fetches a snapshot. */
 static bool is_beyond_help(const struct dl_peer_view *peer, dl_index_t begin)
@@ -37,15 +39,23 @@ dl_pos_t forget_limit(const struct dl_node *n, const struct dl_store *log, const
     return limit;
 }
 
-/* A start needs the log from the checkpoint on. */
-void forget_segments(struct dl_node *n, const struct dl_store *log, const struct state *s)
+void forget_segments(struct dl_node *n, struct dl_store *log, struct state *s, bool needs_room)
 {
-    struct dl_store_view view;
-    dl_store_view(log, &view);
+    struct dl_node_status status;
+    struct dl_space space;
+    struct dl_store_view before, after;
+    dl_node_status(n, &status);
+    dl_store_space(log, &space);
+    dl_store_view(log, &before);
     dl_index_t index = dl_store_first_at(log, state_log_begin(s));
-    dl_index_t checkpointed = state_checkpointed(s);
-    if (index > checkpointed)
-        index = checkpointed;
-    if (index > view.begin)
+    if (needs_room || !space.room)
+        index = MAX(index, status.core.leader_begin);
+    index = MIN(index, state_checkpointed(s)); /* A start needs the log from the checkpoint on. */
+    if (index > before.begin)
         dl_node_trim(n, index);
+    dl_store_note_checkpoint(log, state_checkpointed(s));
+    dl_store_view(log, &after);
+    if (after.begin > before.begin)
+        state_trim(s,
+                   after.begin_pos); /* The leader answers pulls until the state has caught up with this. */
 }

@@ -198,7 +198,7 @@ static bool disk_is_tight(const struct front *f, struct disk_space_watch *disk_s
     const char *why;
     return disk_space_used_percent(f->store) + NEAR_PERCENT >=
                (uint64_t)MIN(s->disk_force_percent, s->disk_warning_percent) ||
-           disk_space_is_short(disk_space, &why);
+           disk_space_is_short_here(disk_space, &why);
 }
 
 /* ---- the leader: deleting ---- */
@@ -319,7 +319,7 @@ static void on_time(void *arg)
     else
         follow(r);
     min_offsets_refresh(&r->min_offsets);
-    forget_segments(r->f->node, r->f->store, r->f->state);
+    forget_segments(r->f->node, r->f->store, r->f->state, r->damage->log_is_in_the_way);
     if (!r->tidy.waits)
         pieces_start(r->f->pieces, &r->tidy);
     timer_start(&r->timer, LOOK_MS);

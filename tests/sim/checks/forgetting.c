@@ -132,15 +132,22 @@ dl_pos_t __wrap_laggards_limit(const struct laggards *l, const struct front *f, 
 /* Often CMD_LOG_FORGET is in no checkpoint yet when the files go. A start then finds a state that does not know of
  * it. */
 STAND_IN(forget_segments);
-void __wrap_forget_segments(struct dl_node *n, const struct dl_store *log, const struct state *s)
+void __wrap_forget_segments(struct dl_node *n, struct dl_store *log, struct state *s, bool needs_room)
 {
     struct replica *r = process_owner(process_running());
     struct dl_store_view before, after;
     struct dl_place place;
     dl_store_view(log, &before);
-    __real_forget_segments(n, log, s);
+    __real_forget_segments(n, log, s, needs_room);
     dl_store_view(log, &after);
     r->w->count.trimmed += after.begin > before.begin;
+    if (after.begin > before.begin && after.begin_pos > state_log_begin(s)) {
+        r->w->count.trimmed_ahead++;
+        note_forgotten(r, after.begin_pos);
+        if (after.begin_pos > forgetting_begin(r->w->forgetting))
+            world_fail(r->w, "B48: n%u has freed its log up to position %llu, which no entry has deleted",
+                       r->id - 1, (unsigned long long)after.begin_pos);
+    }
     int rc = r->checkpoint.place(r->checkpoint.impl, &place);
     ENSURE(rc == 0);
     if (place.index + 1 < after.begin)

@@ -115,7 +115,7 @@ struct tunables {
     X(spooled) X(spool_replayed) X(spool_outages) X(spool_adopted) X(spool_replays_cut) \
     X(spool_power_cuts) X(spool_cut_in_write) X(spool_broken) \
     X(expired_in_archive) X(clock_steps) \
-    X(expired) X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) \
+    X(expired) X(forgotten) X(forgotten_past_absent) X(forgotten_past_blank) X(trimmed) X(trimmed_ahead) \
     X(carried) X(carried_again) X(groups_stopped) X(groups_forgotten) X(owed_from_carried) X(owed_from_archive) \
     X(old_dead_letters) \
     X(objects_put) X(objects_read) X(objects_deleted) X(store_faults) \

@@ -247,6 +247,11 @@ void dl_store_space(struct dl_store *s, struct dl_space *space)
     *space = rig.space;
 }
 
+void dl_store_note_checkpoint(struct dl_store *s, dl_index_t index)
+{
+    (void)s, (void)index;
+}
+
 void dl_store_suspect(struct dl_store *s, dl_pos_t pos)
 {
     (void)s, (void)pos;

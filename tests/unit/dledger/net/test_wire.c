@@ -187,6 +187,7 @@ static void same_push_rsp(const struct dl_push_rsp *a, const struct dl_push_rsp 
     ck_assert_int_eq(a->push, b->push);
     ck_assert_uint_eq(a->sent_ms, b->sent_ms);
     ck_assert_int_eq(a->disk_full, b->disk_full);
+    ck_assert_int_eq(a->lacks_room, b->lacks_room);
     ck_assert_int_eq(a->rank, b->rank);
     ck_assert_int_eq(a->joined, b->joined);
     ck_assert_uint_eq(a->life, b->life);
@@ -324,6 +325,7 @@ START_TEST(pushes)
                             .push_rsp.joined = !append,
                             .push_rsp.life = append ? UINT64_MAX : 0,
                             .push_rsp.disk_full = append,
+                            .push_rsp.lacks_room = !append,
                             .push_rsp.success = append,
                             .push_rsp.rank = append ? DL_RANK_BARRED : DL_RANK_PREFERRED,
                             .push_rsp.match = 44,

@@ -284,6 +284,25 @@ START_TEST(trimming_makes_room)
 }
 END_TEST
 
+/* Others have taken the last byte. The log keeps one trimmed file as its reserve, unless no further one can be trimmed
+ * without a checkpoint. */
+START_TEST(a_trimmed_segment_makes_room_for_the_checkpoint)
+{
+    bool is_last_before_checkpoint = _i == 1;
+    for (int i = 0; i < 300; i++)
+        append_one();
+    leave(0, true);
+    dl_index_t reported = append_until_it_waits(), second = dl_store_first_at(k.s, SEGMENT);
+    dl_store_note(k.s, reported, reported);
+    dl_store_trim(k.s, second);
+    dl_store_note_checkpoint(k.s, is_last_before_checkpoint ? second : reported);
+    storekit_run(&k);
+    look();
+    ck_assert_int_eq(available() > SEGMENT / 2, is_last_before_checkpoint);
+    ck_assert_uint_eq(k.persisted, reported + !is_last_before_checkpoint);
+}
+END_TEST
+
 /* Any other error than a full disk is still the end. */
 START_TEST(other_errors_are_no_full_disk)
 {
@@ -309,6 +328,7 @@ int main(void)
     tcase_add_test(tc, votes_go_on_while_the_log_waits);
     tcase_add_test(tc, a_truncation_waits_its_turn);
     tcase_add_test(tc, trimming_makes_room);
+    tcase_add_loop_test(tc, a_trimmed_segment_makes_room_for_the_checkpoint, 0, 2);
     tcase_add_test(tc, other_errors_are_no_full_disk);
     return run_suite(suite);
 }
