@@ -234,7 +234,10 @@ static void fill_disks(struct world *w)
             continue;
         w->count.disks_full++;
         leave_room(w, r, (uint32_t)rng_below(&w->rng, 4));
-        world_after(w, rng_between(&w->rng, 100 * MS, 3 * HANG_MAX_US), on_disk_freed, w, replica_id(r), 0);
+        uint64_t full_us = rng_between(&w->rng, 100 * MS, 3 * HANG_MAX_US);
+        if (w->tune.trim && replica_id(r) == w->tune.replicas && w->tune.replicas >= 3 && only)
+            continue; /* It stays full until the faults end, and has only what its group deletes. */
+        world_after(w, full_us, on_disk_freed, w, replica_id(r), 0);
     }
 }
 
