@@ -10,12 +10,13 @@
 #include "console/api/accounts.h"
 #include "console/api/changes.h"
 #include "console/api/cluster.h"
-#include "console/api/dead_letters.h"
 #include "console/api/fanout.h"
 #include "console/api/groups.h"
 #include "console/api/health.h"
 #include "console/api/members.h"
-#include "console/api/messages.h"
+#include "console/api/messages/dead_letters.h"
+#include "console/api/messages/messages.h"
+#include "console/api/messages/waiting.h"
 #include "console/api/migrations.h"
 #include "console/api/names.h"
 #include "console/api/overview.h"
@@ -29,7 +30,6 @@
 #include "console/api/session.h"
 #include "console/api/setup.h"
 #include "console/api/topics.h"
-#include "console/api/waiting.h"
 
 const struct endpoint routes_api[] = {
     /* a visit */

@@ -5,9 +5,9 @@
 #include "admin/plans/plan.h"
 #include "common/auth/key_file.h"
 #include "console/api/fanout.h"
-#include "console/api/messages.h"
 
 #define USER_PREFIX "User:"
+#define TIME_SHARES 5u /* A silent replica may take only one such share of requestTimeoutMs. */
 
 /* The name is empty if the console has no key. */
 static int read_own_name(const struct settings *settings, char name[ACCESS_KEY_MAX], struct err *err)
@@ -113,7 +113,8 @@ static void write_connection(void *writer, const char *broker, const char *repli
 
 void accounts_list_connections(struct api_request *rq)
 {
-    struct site site = messages_site(rq);
+    asker_wait_for(rq->asker, (uint32_t)rq->settings->request_timeout_ms / TIME_SHARES);
+    struct site site = request_site(rq);
     struct route *groups;
     struct err err;
     if (site_brokers(site, &groups, &err) != 0) {

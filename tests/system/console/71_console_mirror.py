@@ -279,10 +279,29 @@ def never_committed(group):
     return next(row["neverCommittedQueues"] for row in value("consumerProgress") if row["group"] == group)
 
 
+def await_introductions(asking, asked, topic):
+    """A broker group gives offsets in a new topic to the consumer groups that read it elsewhere, topic after topic. So
+    once it has done that for this one, it will not do it for an older one any more."""
+    asked.put(topic, b"x")
+    commit(asked, topic, 0, topic=topic)
+    asking.put(topic, b"x")
+
+    def has_offset():
+        try:
+            return asking.call(brokers.OFFSET_GET, {"consumerGroup": topic, "topic": topic, "queueId": 0,
+                                                    "setZeroIfNotFound": "false"})
+        except brokers.Refused:
+            return None
+
+    until(has_offset, f"the group {topic} has come with its topic")
+
+
 def two_groups(root):
     """Pages and sums go through both broker groups. The 96 queues fill their last page exactly."""
     first, second = start_alone(root, ["broker-s", "broker-t"])
     admin("updateTopic", "-c", "DefaultCluster", "-t", "T", "-r", "48", "-w", "48")
+    await_introductions(first, second, "ForFirst")
+    await_introductions(second, first, "ForSecond")
     for client, queues in (first, (0, 1)), (second, (0, 2, 2, 3, 4)):
         for queue in queues:
             client.put("T", b"x", queue)

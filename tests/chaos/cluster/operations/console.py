@@ -238,6 +238,17 @@ class ConsoleResendDeadLetters(Plan, messages.ResendDeadLetters):
         return {"group": "spare"}
 
 
+class ConsoleDiscardDeadLetters(Plan, messages.DiscardDeadLetters):
+    command, arguments = "console discardDeadLetters", ConsoleResendDeadLetters.arguments
+
+
+class ConsoleReplayMessage(Plan, messages.ReplayMessage):
+    command = "console replayMessages"
+
+    def arguments(self, run):
+        return {"group": "spare", "topic": self.topic, "id": self.id}
+
+
 class ConsoleStartRelay(Plan, relays.StartRelay):
     command = "console relayTopic"
 

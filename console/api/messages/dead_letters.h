@@ -1,6 +1,6 @@
 /* dead_letters.h - the API of /dead-letters. Resending them is a plan: admin/plans/messages.h. */
-#ifndef CONSOLE_API_DEAD_LETTERS_H
-#define CONSOLE_API_DEAD_LETTERS_H
+#ifndef CONSOLE_API_MESSAGES_DEAD_LETTERS_H
+#define CONSOLE_API_MESSAGES_DEAD_LETTERS_H
 
 #include "console/http/request.h"
 

@@ -1,12 +1,12 @@
 /* dead_letters.c - see dead_letters.h. Doubles are figures (admin/figure.h). */
-#include "console/api/dead_letters.h"
+#include "console/api/messages/dead_letters.h"
 
 #include "admin/messages/find.h"
 #include "admin/messages/inquiry.h"
 #include "admin/messages/resend.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
-#include "console/api/messages.h"
+#include "console/api/messages/messages.h"
 #include "console/cache/mirror.h"
 #include "console/cache/put.h"
 #include "console/console.h"

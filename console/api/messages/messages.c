@@ -1,5 +1,5 @@
 /* messages.c - see messages.h. */
-#include "console/api/messages.h"
+#include "console/api/messages/messages.h"
 
 #include <stdio.h>
 

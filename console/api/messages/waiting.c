@@ -1,5 +1,5 @@
 /* waiting.c - joins the first timers or open transactions of each broker group; see waiting.h. */
-#include "console/api/waiting.h"
+#include "console/api/messages/waiting.h"
 
 #include "admin/messages/waiting.h"
 #include "console/api/fanout.h"

@@ -4,8 +4,8 @@
  * Bytes of a body leave the console in this file only, each time behind request_sees_bodies. A search in
  * bodies needs that right too, because a viewer could guess a body with it, letter by letter.
  */
-#ifndef CONSOLE_API_MESSAGES_H
-#define CONSOLE_API_MESSAGES_H
+#ifndef CONSOLE_API_MESSAGES_MESSAGES_H
+#define CONSOLE_API_MESSAGES_MESSAGES_H
 
 #include "admin/messages/browse.h"
 #include "console/http/request.h"

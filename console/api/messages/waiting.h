@@ -1,6 +1,6 @@
 /* waiting.h - answers with the messages that are in no queue yet: timers, and transactions that are still open. */
-#ifndef CONSOLE_API_WAITING_H
-#define CONSOLE_API_WAITING_H
+#ifndef CONSOLE_API_MESSAGES_WAITING_H
+#define CONSOLE_API_MESSAGES_WAITING_H
 
 #include "console/http/request.h"
 
