@@ -1,9 +1,8 @@
 /*
  * redelivery.h - plans that deliver chosen messages to one consumer group again, or give its dead letters up.
  *
- * The messages keep their ids, and no other group gets them: those have handled them, and a payment must not be made
- * twice by an operator who wants it to be made at last. None of these plans can be undone. One that was interrupted
- * goes on without repeats when it is made again. The folder redelivery/ has them.
+ * The messages keep their ids, and no other group gets them. None of these plans can be undone. After an interruption,
+ * the same plan goes on without repeats. The folder redelivery/ has them.
  */
 #ifndef ADMIN_PLANS_REDELIVERY_H
 #define ADMIN_PLANS_REDELIVERY_H
@@ -12,8 +11,8 @@
 #include "common/protocol/message.h"
 #include "common/protocol/redelivery.h"
 
-#define RESEND_MAX \
-    10000 /* Limits the messages of a plan without hooks, since its request has one deadline. */
+/* Limits the messages of a plan without hooks, as the console makes it, because its request has one deadline. */
+#define RESEND_MAX 10000
 
 /* A caller that follows the work sets context.arg to these. Any member may be zero. */
 struct redelivery_hooks {
@@ -26,28 +25,14 @@ struct redelivery_hooks {
     bool skips_count;    /* A replay's preview reads no messages, and its steps have unknown numbers. */
 };
 
-/* group; and either ids, a list of offset ids, or any of tag, key, from, to, broker, queueId, charset. It takes the
- * letters that wait; with ids and `again`, also the others. */
+/* The arguments are `group`, and either `ids` or any of `tag key from to broker queueId charset`. Each id is a dead
+ * letter's offset id or its sender's id. Only letters that wait are taken, unless `again` comes with `ids`. */
 plan_preview preview_resend_dead_letters;
 /* The same without `again`. */
 plan_preview preview_discard_dead_letters;
-/* group, topic; optional: text, field, sql, key, id, tag, from, to, broker, queueId, charset. A replay is known by
- * these, or by `period` in the place of the times, and leaves out what it has delivered before, unless `again`. */
+/* The arguments are `group topic`, and any of `text field sql key id tag from to broker queueId charset`. The same
+ * conditions continue an earlier replay, unless `again` is set. An optional `period` identifies the replay in place of
+ * `from` and `to`, for times that are relative to now. */
 plan_preview preview_replay;
-
-/* ---- for these previews ---- */
-
-struct scan_filter;
-/* Copies an argument that may be absent. *out is NULL then, and otherwise `text`. */
-int redelivery_read_text(const struct plan *p, const char *key, char *text, size_t size, const char **out,
-                         struct err *err) MUSTCHECK;
-
-/* The texts of the conditions that all of these plans have. */
-struct redelivery_texts {
-    char group[PLAN_NAME_MAX + 1], tags[PLAN_NAME_MAX + 1], key[PLAN_NAME_MAX + 1], broker[PLAN_NAME_MAX + 1];
-};
-/* Reads them into a filter without a topic, which borrows `texts`. Call charset_close(out->charset) in any case. */
-int redelivery_read_filter(const struct plan *p, struct redelivery_texts *texts, struct scan_filter *out,
-                           struct err *err) MUSTCHECK;
 
 #endif

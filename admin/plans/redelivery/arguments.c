@@ -1,7 +1,5 @@
-/* arguments.c - reads the arguments that the plans of letters.c and replay.c share; see redelivery.h. */
-#include "admin/plans/redelivery.h"
-
-#include "admin/messages/scan.h"
+/* arguments.c - reads the shared arguments of the redelivery plans; see arguments.h. */
+#include "admin/plans/redelivery/arguments.h"
 
 int redelivery_read_text(const struct plan *p, const char *key, char *text, size_t size, const char **out,
                          struct err *err)

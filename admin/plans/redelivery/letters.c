@@ -14,6 +14,7 @@
 #include "admin/messages/letters.h"
 #include "admin/messages/redeliver.h"
 #include "admin/plans/messages.h"
+#include "admin/plans/redelivery/arguments.h"
 #include "common/base/mem.h"
 #include "common/base/rng.h"
 

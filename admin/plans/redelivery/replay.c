@@ -11,7 +11,7 @@
 #include "admin/messages/find.h"
 #include "admin/messages/redeliver.h"
 #include "admin/messages/scan.h"
-#include "admin/plans/redelivery.h"
+#include "admin/plans/redelivery/arguments.h"
 #include "admin/static_layout.h"
 #include "client/message/message.h"
 #include "common/base/mem.h"

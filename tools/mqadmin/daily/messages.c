@@ -242,9 +242,7 @@ static int read_options(struct finder *f, struct err *err)
     f->browse.filter = scan_everything(f->spans_topics ? NULL : word);
     int64_t usual_count = f->output.is_terminal ? TERMINAL_HITS : INT64_MAX;
     int rc = admin_number(a, 'c', usual_count, 1, INT64_MAX, &f->hits_max, err);
-    rc = rc != 0
-             ? rc
-             : conditions_read_with_text(a, f->spans_topics && word ? word : text, &f->browse.filter, err);
+    rc = rc != 0 ? rc : conditions_read(a, f->spans_topics && word ? word : text, &f->browse.filter, err);
     f->uses_index = scan_can_use_index(&f->browse.filter);
     f->shows_progress = isatty(STDERR_FILENO) && !f->uses_index;
     return rc;
@@ -376,7 +374,8 @@ static const struct admin_verb find_verb = {
     find_messages,
     VERB_READS | VERB_NAMESRV,
     {{'t', "topic", OPT_VALUE | STANDS_ALONE, "topic name"},
-     MESSAGE_CONDITION_OPTIONS,
+     MESSAGE_CONDITION_OPTIONS(OPT_VALUE | STANDS_ALONE),
+     {'b', "brokerName", OPT_VALUE, "of this broker group only"},
      {'A', "all-topics", OPT_FLAG, "search all topics, one after the other, in place of naming one"},
      {'c', "count", OPT_VALUE, "stop after so many messages (50 at a terminal, else all)"},
      {'C', "continue", OPT_VALUE, "go on where the same search has stopped; it printed the value"}}};

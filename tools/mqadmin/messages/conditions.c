@@ -1,8 +1,7 @@
 /* conditions.c - see conditions.h. */
 #include "tools/mqadmin/messages/conditions.h"
 
-int conditions_read_with_text(const struct admin *a, const char *text, struct scan_filter *filter,
-                              struct err *err)
+int conditions_read(const struct admin *a, const char *text, struct scan_filter *filter, struct err *err)
 {
     filter->key = admin_value(a, admin_has(a, 'I') ? 'I' : 'k');
     filter->tags = admin_value(a, 'T');
@@ -16,9 +15,4 @@ int conditions_read_with_text(const struct admin *a, const char *text, struct sc
     rc = rc != 0 ? rc : transfer_charset(a, 'E', &filter->charset, err);
     struct content_query query = {text, admin_value(a, 'f'), admin_value(a, 'q')};
     return rc != 0 ? rc : content_compile(&query, &filter->content, err);
-}
-
-int conditions_read(const struct admin *a, struct scan_filter *filter, struct err *err)
-{
-    return conditions_read_with_text(a, admin_value(a, 'x'), filter, err);
 }

@@ -7,7 +7,7 @@
 #include "common/base/mem.h"
 #include "common/json/json_put.h"
 #include "tools/mqadmin/cli/library.h"
-#include "tools/mqadmin/messages/replay.h"
+#include "tools/mqadmin/messages/redelivery.h"
 #include "tools/mqadmin/messages/transfer.h"
 
 #define SHOWN_DEFAULT 100

@@ -1,15 +1,15 @@
-/* replay.h - what group replay shares with the commands for dead letters. */
-#ifndef TOOLS_MQADMIN_REPLAY_H
-#define TOOLS_MQADMIN_REPLAY_H
+/* redelivery.h - what `group replay`, `dlq resend` and `dlq discard` share. */
+#ifndef TOOLS_MQADMIN_MESSAGES_REDELIVERY_H
+#define TOOLS_MQADMIN_MESSAGES_REDELIVERY_H
 
 #include "admin/plans/redelivery.h"
 #include "tools/mqadmin/cli/planning.h"
 
 /* One run of a plan of admin/plans/redelivery.h. The caller sets planning.runner.preview, and begins planning.args. */
 struct redelivering {
-    struct redelivery_hooks hooks; /* first */
+    struct redelivery_hooks hooks; /* It comes first, because the hooks get its address. */
     struct planning planning;
-    int64_t messages; /* So many were dealt with, or would be in a dry run. */
+    int64_t messages; /* Counts those that were delivered or discarded, or would be in a dry run. */
 };
 
 /* Makes the plan, and prints its warnings. Call planning_release in any case. */
