@@ -312,21 +312,45 @@ static int compare_named(const void *left, const void *right)
                                 : (a->offset > b->offset) - (a->offset < b->offset);
 }
 
+/* A message that has died several times has several letters. Its sender's id means the newest. */
+static int find_by_senders_id(struct choice *c, const char *id, struct named_letter *out, struct err *err)
+{
+    const struct scan *scan = &c->letters.scan;
+    const struct wanted_copy want = {.name = id, .after = -1, .last = true};
+    const struct route_broker *holder = NULL;
+    struct found_copy newest = {0};
+    for (uint32_t i = 0; i < scan->route->broker_count; i++) {
+        struct found_copy copy;
+        int rc = find_copy(scan->site, &scan->route->brokers[i], c->letters.topic, &want, &copy, err);
+        if (rc != 0 && rc != ERR_NOT_FOUND)
+            return rc;
+        if (rc == 0 && (!holder || copy.store_ms > newest.store_ms)) {
+            holder = &scan->route->brokers[i];
+            newest = copy;
+        }
+    }
+    if (!holder)
+        return err_set(err, ERR_NOT_FOUND,
+                       "%s is not the id of a dead letter of group %s: mqadmin dlq list shows those", id,
+                       c->texts.group);
+    *out = (struct named_letter){queue_of(c, holder->name, newest.queue_id, err), newest.queue_offset};
+    return out->queue ? 0 : ERR_IO;
+}
+
+/* Both kinds of id look alike, so one that is no letter's offset id is taken for a sender's. */
 static int find_letter(struct choice *c, const struct json *id, struct named_letter *out, struct err *err)
 {
-    char text[OFFSET_ID_MAX + 1];
+    char text[PLAN_NAME_MAX + 1];
     if (json_str(id).len == 0 || !str_copy(json_str(id), text, sizeof text))
-        return err_set(err, ERR_INVALID, "ids: offset message ids are wanted");
+        return err_set(err, ERR_INVALID, "ids: message ids are wanted");
     struct found found;
     int rc = find_in_cluster(c->plan->context.site, c->plan->cluster, text, &found, err);
-    if (rc == ERR_NOT_FOUND || (rc == 0 && !str_is(found.m.topic, c->letters.topic)))
-        rc = err_set(err, rc == 0 ? ERR_INVALID : rc,
-                     "%s is not the offset id of a dead letter of group %s: mqadmin dlq list shows those",
-                     text, c->texts.group);
-    if (rc == 0) {
+    if (rc == 0 && str_is(found.m.topic, c->letters.topic)) {
         *out = (struct named_letter){queue_of(c, found.broker->name, found.m.queue_id, err),
                                      found.m.queue_offset};
         rc = out->queue ? 0 : ERR_IO;
+    } else if (rc == 0 || rc == ERR_NOT_FOUND) {
+        rc = find_by_senders_id(c, text, out, err);
     }
     answer_release(&found.answer);
     return rc;

@@ -160,13 +160,13 @@ static int put_choice(struct admin *a, struct admin_out *args, struct err *err)
         return rc;
     }
     if (admin_has_any(a, "sbe"))
-        return err_set(err, ERR_INVALID, "-s, -b and -e choose among all: they want -i all");
+        return err_set(err, ERR_INVALID, "--tag, --since and --until go with --all, and not with ids");
     uint32_t count = 0;
     jw_put_array(&args->w, "ids");
     for (struct str id; admin_next_item(&ids, ", ", &id); count++)
         jw_str(&args->w, id);
     jw_end_array(&args->w);
-    return count > 0 ? 0 : err_set(err, ERR_INVALID, "-i (msgId) wants offset message ids, or all");
+    return count > 0 ? 0 : err_set(err, ERR_INVALID, "--id is empty: give message ids, or --all");
 }
 
 /* ---- dlq resend ---- */
@@ -216,7 +216,7 @@ static int read_new_body(const struct admin *a, char **body, size_t *len, struct
     const char *ids = admin_value(a, 'i');
     struct str id;
     if (!admin_next_item(&ids, ", ", &id) || str_is(id, "all") || admin_next_item(&ids, ", ", &id))
-        return err_set(err, ERR_INVALID, "-f (bodyFile) is for one message: give its id with -i");
+        return err_set(err, ERR_INVALID, "--bodyFile is for one message: name it with --id");
     return files_read_body(admin_value(a, 'f'), body, len, err);
 }
 
@@ -272,9 +272,10 @@ static int dlq_resend(struct admin *a, struct err *err)
     return rc;
 }
 
-#define CHOICE_OPTIONS                                                                                  \
-    GROUP_OPTION,                                                                                       \
-        {'i', "msgId", OPT_REQUIRED | LIST_COMMAS, "offset message ids with commas; or all that wait"}, \
+#define CHOICE_OPTIONS                                                \
+    GROUP_OPTION,                                                     \
+        {'i', "msgId", OPT_REQUIRED | LIST_COMMAS,                    \
+         "message ids or offset ids, with commas; or all that wait"}, \
         {'A', "all", OPT_SHORTCUT, "the same as -i all"}, FILTER_OPTIONS("dead")
 
 static const struct admin_verb dlq_resend_verb = {
