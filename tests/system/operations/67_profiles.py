@@ -3,6 +3,7 @@
 
 import os
 import pathlib
+import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -41,6 +42,17 @@ def the_key_stays_with_its_cluster(root):
     assert "cannot name a profile" in user.admin("topicList --profile ''", 2)
 
 
+def an_undo_line_has_the_key_of_its_command(root):
+    closed_cluster(root, "a")
+    user, key = ShellUser(root), write_key(f"{root}/my #1.key", ADMIN)
+    user.admin(f"profile create prod -n {NAMESRV} --accessKeyFile '{key}'")
+    for line in "topic create T", "group create G":
+        user.admin(f"{line} --profile prod")
+    for options in "--profile prod", f"-n {NAMESRV} --accessKeyFile '{key}'":
+        said = user.admin(f"group reset G --topic T --to beginning {options}")
+        user.admin(re.search("^To undo: mqadmin (.*)", said, re.M)[1])
+
+
 def profiles_are_made_chosen_and_deleted(root):
     user = ShellUser(root)
     user.admin(f"profile create prod -n {NAMESRV} --dry-run")
@@ -72,5 +84,6 @@ def a_folder_is_a_profile(root):
 
 
 if __name__ == "__main__":
-    TESTS = the_key_stays_with_its_cluster, profiles_are_made_chosen_and_deleted, a_folder_is_a_profile
+    TESTS = (the_key_stays_with_its_cluster, an_undo_line_has_the_key_of_its_command, profiles_are_made_chosen_and_deleted,
+             a_folder_is_a_profile)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -228,6 +228,8 @@ static bool has_development_broker(void)
 int connection_choose(struct admin *a, struct err *err)
 {
     bool is_local = a->verb->flags & VERB_LOCAL, needs_nameserver = a->verb->flags & VERB_NAMESRV;
+    a->typed_key_file = a->key_file;
+    a->typed_tls_file = a->tls_file;
     int rc = is_local ? 0 : use_profile(a, err);
     if (rc != 0)
         return rc;

@@ -95,8 +95,9 @@ struct admin {
     const char *namesrv_text;
     struct namesrv_list *namesrv_list; /* or NULL; first_ping.h takes `namesrv` from it */
     uint32_t namesrv_edition;
-    const char *key_file, *tls_file, *profile; /* or NULL */
-    uint64_t cluster_id;                       /* of the profile, or 0 */
+    const char *key_file, *tls_file, *profile;   /* or NULL */
+    const char *typed_key_file, *typed_tls_file; /* They are NULL unless an option has named them. */
+    uint64_t cluster_id;                         /* of the profile, or 0 */
     bool has_profile_nameservers;
     char only_cluster[ROUTE_NAME_MAX];
     struct credentials *credentials;

@@ -1,11 +1,11 @@
 /* cures.c - see cures.h. */
 #include "tools/mqadmin/topics/cures.h"
 
-#include <ctype.h>
 #include <sys/param.h>
 
 #include "common/base/cut.h"
 #include "common/json/json_put.h"
+#include "tools/mqadmin/cli/hint.h"
 #include "tools/mqadmin/cli/report.h"
 
 #define COMMAND_MAX_BYTES 16384u
@@ -64,25 +64,6 @@ static const struct cure {
 
 /* ---- commands ---- */
 
-/* Quoted for a shell where needed: clients choose their own ids, and | is legal in a name. False: it is missing, or
- * not printable. A terminal would act on a pasted control character before the shell sees any quote. */
-static bool put_word(struct bld *out, const char *word)
-{
-    if (!word || !word[0])
-        return false;
-    bool plain = true;
-    for (const char *c = word; *c; c++) {
-        if (*c < ' ' || *c > '~')
-            return false;
-        plain &= isalnum((unsigned char)*c) || strchr("%.:@_-", *c);
-    }
-    bld_str(out, plain ? STR("") : STR("'"));
-    for (const char *c = word; *c; c++)
-        bld_str(out, *c == '\'' ? STR("'\\''") : (struct str){c, 1});
-    bld_str(out, plain ? STR("") : STR("'"));
-    return true;
-}
-
 static uint64_t number_of(struct str name, const struct summary *s)
 {
     struct place p = summary_bookmark(s).place;
@@ -105,25 +86,25 @@ static bool put_value(struct bld *out, struct str name, const struct summary *s,
                       struct str id)
 {
     if (str_is(name, "group"))
-        return put_word(out, s->worst->group->name);
+        return hint_put_word(out, s->worst->group->name);
     if (str_is(name, "topic"))
-        return put_word(out, s->worst->topic->name);
+        return hint_put_word(out, s->worst->topic->name);
     /* Not for a group that has offsets on other queues: it would lose its backlog there. */
     if (str_is(name, "now"))
-        return !is_known(s->lag) && put_word(out, "now");
+        return !is_known(s->lag) && hint_put_word(out, "now");
     char word[ID_SIZE];
     if (str_is(name, "id"))
-        return str_copy(id, word, sizeof word) && put_word(out, word);
+        return str_copy(id, word, sizeof word) && hint_put_word(out, word);
     if (!b) /* the others are about the worst queue */
         return false;
     if (str_is(name, "stalled") && summary_bookmark(s).place.pop == PLACE_POP_LITE)
         return false;
     if (str_is(name, "client")) /* the last to pull; unless it holds a message, it may have left long ago */
-        return summary_bookmark(s).place.in_flight > 0 && put_word(out, summary_bookmark(s).client);
+        return summary_bookmark(s).place.in_flight > 0 && hint_put_word(out, summary_bookmark(s).client);
     if (str_is(name, "broker"))
-        return put_word(out, b->name);
+        return hint_put_word(out, b->name);
     if (str_is(name, "cluster"))
-        return put_word(out, b->cluster);
+        return hint_put_word(out, b->cluster);
     bld_fmt(out, "%llu", (unsigned long long)number_of(name, s));
     return true;
 }
@@ -141,8 +122,7 @@ static struct buf *command_of(const struct admin *a, const struct cure *cure, co
         bld_str(&out, str_cut(&left, '{'));
         complete = left.len == 0 || put_value(&out, str_cut(&left, '}'), s, b, id);
     }
-    bld_str(&out, STR(" -n "));
-    complete &= put_word(&out, a->namesrv_text);
+    hint_put_connection(&out, a);
     bld_str(&out, cure->changes ? STR(" --dry-run") : STR(""));
     struct buf *command = complete ? bld_take(&out) : NULL;
     bld_drop(&out);

@@ -6,6 +6,7 @@
 #include "common/json/json_put.h"
 #include "common/protocol/queue_key.h"
 #include "tools/mqadmin/cli/ask.h"
+#include "tools/mqadmin/cli/hint.h"
 #include "tools/mqadmin/cli/planning.h"
 
 #define GROUP_OPTION   {'g', "group", OPT_REQUIRED, "the consumer group"}
@@ -67,9 +68,13 @@ static void note_undo(struct admin *a, const struct step *first, const struct st
     bool skips = false;
     for (const struct step *s = first; s < end; s++)
         skips |= s->repeated > 0 || (value_number(s->before) < 0 && value_number(s->after) >= 0);
-    report_note(a, "To undo: mqadmin group reset %s'%s' --topic '%s' --offsets '%.*s' -n '%s'%s\n",
+    struct bld connection = bld_of(SIZE_MAX);
+    hint_put_connection(&connection, a);
+    struct str options = value_text(&connection);
+    report_note(a, "To undo: mqadmin group reset %s'%s' --topic '%s' --offsets '%.*s'%.*s%s\n",
                 first->group[0] == '-' ? "--group " : "", first->group, first->topic, (int)list.len, list.p,
-                a->namesrv_text, skips ? " --discard" : "");
+                (int)options.len, options.p, skips ? " --discard" : "");
+    bld_drop(&connection);
 }
 
 static void report_move(struct admin *a, const struct plan *p)
