@@ -219,9 +219,12 @@ static void decide(struct life *l, struct life_group *g, const struct copy *c, e
         return;
     /* Within a broker group positions decide which is newer: the clocks of two leaders may differ. */
     struct str broker = json_get_str(c->facts, "broker");
-    if (str_is(broker, g->broker) ? c->position < g->position : c->store_ms < g->store_ms)
+    bool is_older = str_is(broker, g->broker) ? c->position < g->position : c->store_ms < g->store_ms;
+    /* A skip and the dead letter that it has made are one verdict, whichever of the two is looked at first. */
+    bool has_made_letter = verdict == SKIPPED && strcmp(g->reason, verdicts[DEAD].reason) == 0 &&
+                           g->store_ms <= number_of(record, "until");
+    if (is_older && !has_made_letter)
         return;
-    /* The letter of a skipped message tells nothing new. */
     if (verdict != DEAD || strcmp(g->reason, verdicts[SKIPPED].reason) != 0)
         pronounce(g, verdict);
     if (verdict == RESENT || verdict == DISCARDED || verdict == SKIPPED || verdict == RESET) {

@@ -55,6 +55,28 @@ def status_shows_replicas_lag_and_faults(root):
     until(lambda: replicas() == [("down", None)], "the whole broker group is down")
 
 
+def a_skipped_message_is_the_same_to_every_command(root):
+    Cluster(root, "a")
+    user = ShellUser(root, NAMESRV_ADDR=NAMESRV)
+    user.admin("topic create T --queues 1")
+    user.admin("group create G")
+    user.admin("group reset G --topic T --to beginning")
+    user.admin("sendMessage -t T -k ann -p poison")
+    message_id = user.value("message find T --key ann")["msgId"]
+    user.admin(f"group skip G --id {message_id}")
+    until(lambda: [(row["group"], row["state"]) for row in user.value("cluster status")["lagging"]] == [("G", "deadLetters")],
+          "the status names the group")
+    (letter,) = user.value("dlq list G")
+    for name in "T ann", "ann", message_id, letter["offsetMsgId"]:
+        assert [row["state"] for row in user.value(f"message describe {name}")["groups"]] == ["skipped"], name
+
+    for command in "message find T", "group replay G --topic T":
+        assert "no other condition" in user.admin(f"{command} --id {message_id} --tag a", 1)
+    assert "not the id of a dead letter" in user.admin("dlq resend G --id ann", 1)
+    user.admin(f"dlq discard G --id {message_id}")
+    assert [row["state"] for row in user.value("dlq list G")] == ["discarded"]
+
+
 def quotas_keep_what_is_not_named(root):
     Cluster(root)
     user = ShellUser(root, NAMESRV_ADDR=NAMESRV)
@@ -157,5 +179,6 @@ def errors_are_json_and_keep_their_status(root):
 
 if __name__ == "__main__":
     TESTS = (status_shows_replicas_lag_and_faults, quotas_keep_what_is_not_named, a_role_lives_from_its_first_rule_to_its_last,
-             the_advice_on_retry_delays_keeps_the_order, errors_are_json_and_keep_their_status)
+             the_advice_on_retry_delays_keeps_the_order, errors_are_json_and_keep_their_status,
+             a_skipped_message_is_the_same_to_every_command)
     sys.exit(run([(test.__name__, test) for test in TESTS]))

@@ -124,8 +124,9 @@ static void report_lagging(struct admin *a, const struct census *census)
     uint32_t count = 0, cap = 0;
     for (const struct census_group *g = census->groups; g; g = g->hh.next) {
         struct summary s = summary_of_group(g);
+        s.dead_letters = summary_dead_letters(census, g);
         if (!definitions_is_users_group(str_of(g->name)) || !s.known ||
-            !(s.lag > 0 || lag_is_fault(s.verdict.state)))
+            !(s.lag > 0 || s.dead_letters > 0 || lag_is_fault(s.verdict.state)))
             continue;
         rows = mem_grow(rows, count, &cap, sizeof *rows);
         rows[count++] = (struct lagging){g, s};
