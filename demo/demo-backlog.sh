@@ -37,7 +37,7 @@ ending=wipe
 cat <<TXT
 
 $address
-or in a terminal: ${BIN#"$PWD/"}/mqadmin backlog -n $namesrv --watch
+or in a terminal: ${BIN#"$PWD/"}/mqadmin group lag -n $namesrv --watch
 
 $name: ready. Customers miss their invoices: which consumer hangs, and why? Ctrl-C ends the demo.
 TXT

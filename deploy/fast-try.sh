@@ -30,8 +30,8 @@ keys=$RUN_DIR/keys # of secure.sh
 [ ! -e "$keys" ] ||
     echo "  it is closed, so  export LEDGERMQ_ACCESS_KEY_FILE=$keys/admin.key LEDGERMQ_TLS_CONFIG_FILE=$keys/client-shop/tls.properties"
 cat <<TXT
-  send a message    $admin sendMessage -n $namesrv -t Hello -p 'hello, ledger'
-  read it           $admin consumeMessage -n $namesrv -t Hello
+  send a message    echo 'hello, ledger' | $admin produce Hello -n $namesrv
+  read it           $admin tail Hello --exit -n $namesrv
   kill the leader   $self kill-leader    then look: $self status
   stop              $self stop           or, to remove the data as well: $self wipe
   data and logs     $(here "$RUN_DIR")

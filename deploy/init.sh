@@ -409,7 +409,7 @@ add_console()
     printf '%s\n' '[Service]' ExecStart= "ExecStart=mqconsole -c $settings_dir/console.conf -c $at/closed.conf" \
         >"$machine/systemd/ledgermq-console.service.d/with-tls.conf"
     save_cluster
-    printf "Let the running cluster admit the console's key:\n  mqadmin createUser -c %q -u console -t Super -f %q\n" \
+    printf "Let the running cluster admit the console's key:\n  mqadmin user create console --cluster %q --type super --passwordFile %q\n" \
         "$(setting settings/cluster.conf brokerClusterName)" "${1%/}/$machine/tls/console/console.key"
     print_install "$1" "$host"
     echo "Then open https://$host:8082. Its first password is in /var/lib/ledgermq/console/first-password on that machine."

@@ -76,8 +76,8 @@ def install_as_documented(release):
 
 def send_as_the_notes_say(release):
     lines = release.helm("get", "notes", "mq").partition("as app.key:\n")[2].partition("\n\n")[0]
-    shown = run_as_operator(release, f"{lines}\nstat -c %a app.key\ngrep -c secretKey app.key")
-    assert "SEND_OK" in shown and shown.split()[-2:] == ["600", "1"], shown
+    shown = run_as_operator(release, f"exec 2>&1\n{lines}\nstat -c %a app.key\ngrep -c secretKey app.key")
+    assert "1 message acknowledged" in shown and shown.split()[-2:] == ["600", "1"], shown
     assert "TLS only" in refusal(run, node.BIN / "mqadmin", "clusterList", "-n", f"mq-namesrv.{release.namespace}.svc:9876")
 
 

@@ -122,11 +122,18 @@ static const char *split(const char *name, char first[LOOKUP_NAME_SIZE])
     return name + len;
 }
 
+/* These look like a noun and an action, but `topic list`, `message describe` and `tx describe` have taken their jobs. */
+static bool is_superseded(const char *name)
+{
+    return strcmp(name, ROCKETMQ_TOPIC_LIST) == 0 || strcmp(name, "messageLife") == 0 ||
+           strcmp(name, "txStatus") == 0;
+}
+
 const char *lookup_spell(const struct admin_verb *v, char text[LOOKUP_NAME_SIZE])
 {
     const char *action = split(v->name, text), *noun = lookup_noun(text);
     bool is_one_word = action[0] && !action[1 + strspn(action + 1, LOWER_CASE)];
-    if (!noun || !is_one_word || strcmp(v->name, ROCKETMQ_TOPIC_LIST) == 0)
+    if (!noun || !is_one_word || is_superseded(v->name))
         return join(v->name, "", text);
     snprintf(text, LOOKUP_NAME_SIZE, "%s %c%s", noun, tolower((unsigned char)action[0]), action + 1);
     return text;

@@ -35,6 +35,7 @@ def help_is_one_screen(root):
     shown = {f"{noun} {action}" for noun, actions in re.findall(r"^  (\w+) +([a-z, ]+)$", screen, re.M)
              for action in actions.split(", ")}
     assert {"topic list", "group lag", "dlq resend", "tx list", "cluster list"} <= shown, screen
+    assert not {"message life", "tx status"} & shown, screen
     assert shown == {name for name in all_names(user) if " " in name}
     assert {"updateTopic", "topicList", "clusterRT"} <= set(all_names(user))
     for page in "all", "man", "markdown", "topic":
