@@ -297,7 +297,7 @@ void half_give_up(const struct transactions *transactions, const struct half *h,
     if (properties.p)
         m->properties = properties;
     m->topic = STR(TOPIC_GIVEN_UP);
-    /* resumed by this message's id, too: handle_resume.c */
+    /* resumed by this message's id, too: handle_decide.c */
     m->prepared_offset = state_client_position(f->state, h->position);
     m->queue_id = 0;
     m->store_ms = clock_wall_ms();

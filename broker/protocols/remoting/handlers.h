@@ -113,7 +113,7 @@ void handle_recall(struct request *req); /* 370 */
 void handle_send_back(struct request *req); /* 36 */
 /* handle_end.c */
 void handle_end_transaction(struct request *req); /* 37 */
-/* handle_resume.c */
+/* handle_decide.c */
 void handle_resume_check(struct request *req); /* 323 */
 void handle_transaction_decide(struct request *req);
 

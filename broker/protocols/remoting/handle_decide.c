@@ -1,5 +1,5 @@
 /*
- * handle_resume.c - an operator resumes a transaction that was given up (323), or resumes, commits or rolls back one
+ * handle_decide.c - an operator resumes a transaction that was given up (323), or resumes, commits or rolls back one
  * that is undecided or given up (TRANSACTION_DECIDE).
  *
  * RocketMQ's AdminBrokerProcessor.resumeCheckHalfMessage stores the half message once more, each time it is asked, so
