@@ -14,7 +14,8 @@ const char *const help_description[] = {
     "same: "
     "`topic route` is `topicRoute`. Only `topicList` differs from `topic list`. Defaults are in "
     "parentheses. " TIME_FORMS
-    " `--since` and `--until` may stand for `--beginTimestamp` and `--endTimestamp`.",
+    " `--since`, `--until`, `--id` and `--tag` may stand for `--beginTimestamp`, `--endTimestamp`, `--msgId` "
+    "and `--subExpression`.",
     "Durations and sizes may have a unit, as in `30s` or `8MB`. A required topic, group, user or profile "
     "needs no option where `-h` shows NAME: `topic describe Orders`.",
     "The values of a repeatable option add up. If another option is repeated, its last value counts, with a "

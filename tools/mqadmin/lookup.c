@@ -122,7 +122,7 @@ static const char *split(const char *name, char first[LOOKUP_NAME_SIZE])
     return name + len;
 }
 
-/* These look like a noun and an action, but `topic list`, `message describe` and `tx describe` have taken their jobs. */
+/* These look like a noun and an action, but `topic list`, `message describe` and `tx describe` replace them. */
 static bool is_superseded(const char *name)
 {
     return strcmp(name, ROCKETMQ_TOPIC_LIST) == 0 || strcmp(name, "messageLife") == 0 ||

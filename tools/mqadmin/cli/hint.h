@@ -4,7 +4,7 @@
 
 #include "tools/mqadmin/cli/verb.h"
 
-/* Appends the word, quoted for a shell where needed. Appends nothing and returns false if it is NULL or empty, or is not
+/* Appends the word, quoted for a shell where needed. Appends nothing and returns false if it is NULL, empty, or not
  * printable ASCII: a terminal would act on a control character before the shell sees any quote. */
 bool hint_put_word(struct bld *out, const char *word);
 /* Appends the options that reach the same cluster with the same key and TLS as this call, each after a blank. */
