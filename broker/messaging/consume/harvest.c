@@ -495,12 +495,12 @@ void harvest_start(const struct front *f, const struct group_progress *group_pro
     *h = (struct harvest){.f = f,
                           .group_progress = group_progress,
                           .order = *order,
-                          .crop.next = order->from,
+                          .crop.next = MAX(order->from, MIN(order->unmatched_to, order->end)),
                           .asked_end = order->end,
                           .began_ms = loop_now_ms(f->loop),
                           .machine = sql ? sql_machine_new(sql) : NULL,
                           .work = {.next = judge_piece, .drop = drop, .arg = h, .client = order->client}};
-    h->order.end = MIN(order->end, order->from + HARVEST_ROWS_MAX);
+    h->order.end = MIN(order->end, h->crop.next + HARVEST_ROWS_MAX);
     begin_round(h);
 }
 

@@ -27,6 +27,7 @@ struct harvest_order {
     const struct filter *filter; /* lent as well */
     uint32_t topic_uid, queue_id;
     uint64_t from, end;          /* offsets from..end-1 exist */
+    uint64_t unmatched_to;       /* The filter is known to drop all from `from` to just before this. */
     uint32_t count_max;          /* 1 to HARVEST_ROWS_MAX */
     struct client_handle handle; /* of the client, if it is connected to this replica */
     uint64_t client;             /* pending_client */

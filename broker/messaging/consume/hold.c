@@ -3,13 +3,8 @@
  *
  * Each waiter is in three lists: of its queue, of its client's connection, and of the moment at which its time is up.
  * Moments are slots of TICK_MS on a wheel that is longer than anybody may wait.
- *
- * A queue with news moves its waiters from `waiting` to `woken`, where they are taken from one by one. Somebody who is
- * woken, finds nothing for him and waits again stands in `waiting`, so that the same news does not wake him twice.
  */
 #include "broker/messaging/consume/hold.h"
-
-#include <string.h>
 
 #include "broker/pipeline/context/context.h"
 #include "common/base/log.h"
@@ -21,16 +16,6 @@
 
 LIST_HEAD(held_list, held);
 
-struct held_queue {
-    struct held_list waiting, woken;
-    bool has_news;  /* in hold.news */
-    bool more_news; /* came while those in `woken` were being woken, and concerns some in `waiting` */
-    TAILQ_ENTRY(held_queue) link;
-    UT_hash_handle hh;
-    uint32_t key_len;
-    char key[]; /* queue id, topic */
-};
-
 struct held_conn {
     uint64_t id;
     struct held_list list;
@@ -40,66 +25,19 @@ struct held_conn {
 struct hold {
     struct loop *loop;
     struct pieces *pieces;
-    struct held_queue *queues; /* with somebody who waits, or with news */
-    struct held_conn *conns;   /* with somebody who waits */
-    TAILQ_HEAD(, held_queue) news;
+    struct watches *watches;
+    struct held_conn *conns; /* with somebody who waits */
     struct held_list slots[SLOTS];
-    uint64_t tick;    /* the slot that is emptied next */
-    uint64_t leaving; /* so many are to be woken because this replica leads no longer */
-    bool ending;      /* or rather because this process ends */
+    uint64_t tick;         /* the slot that is emptied next */
+    uint64_t leaving;      /* so many are to be woken because this replica leads no longer */
+    uint32_t leaving_slot; /* where the search for those goes on */
+    bool ending;           /* or rather because this process ends */
     uint64_t count, bytes;
     struct piecework work; /* wakes one in each piece */
     bool waking;
+    bool was_late; /* Those whose time is up alternate with those who have news. */
     struct timer timer;
 };
-
-/* ---- queues ---- */
-
-static uint32_t make_key(char *key, struct str topic, uint32_t queue_id)
-{
-    memcpy(key, &queue_id, 4);
-    memcpy(key + 4, topic.p, topic.len);
-    return (uint32_t)(4 + topic.len);
-}
-
-static struct held_queue *queue_find(const struct hold *h, struct str topic, uint32_t queue_id)
-{
-    char key[4 + TOPIC_NAME_MAX];
-    ENSURE(topic.len <= TOPIC_NAME_MAX);
-    uint32_t len = make_key(key, topic, queue_id);
-    struct held_queue *q;
-    HASH_FIND(hh, h->queues, key, len, q);
-    return q;
-}
-
-static struct held_queue *queue_get(struct hold *h, struct str topic, uint32_t queue_id)
-{
-    struct held_queue *q = queue_find(h, topic, queue_id);
-    if (q)
-        return q;
-    q = mem_new(1, sizeof *q + 4 + topic.len);
-    q->key_len = make_key(q->key, topic, queue_id);
-    HASH_ADD_KEYPTR(hh, h->queues, q->key, q->key_len, q);
-    return q;
-}
-
-static void queue_release(struct hold *h, struct held_queue *q)
-{
-    if (!LIST_EMPTY(&q->waiting) || !LIST_EMPTY(&q->woken) || q->has_news)
-        return;
-    HASH_DEL(h->queues, q);
-    free(q);
-}
-
-/* `woken` must be empty. */
-static void queue_wake(struct held_queue *q)
-{
-    struct held *first = LIST_FIRST(&q->waiting);
-    q->woken.lh_first = first;
-    if (first)
-        first->of_queue.le_prev = &q->woken.lh_first;
-    LIST_INIT(&q->waiting);
-}
 
 /* ---- connections ---- */
 
@@ -136,7 +74,8 @@ static uint64_t tick_now(const struct hold *h)
     return loop_now_ms(h->loop) / TICK_MS;
 }
 
-int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id)
+static int add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id,
+               const struct watch_filter *only)
 {
     if (h->ending && w->handle.id != 0)
         return ERR_TIMEOUT;
@@ -151,24 +90,36 @@ int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id
         h->tick = tick_now(h);
         timer_start(&h->timer, TICK_MS);
     }
-    h->bytes += w->bytes;
-    w->queue = queue_get(h, topic, queue_id);
-    LIST_INSERT_HEAD(&w->queue->waiting, w, of_queue);
+    w->queue_id = queue_id;
+    w->watch_bytes = only ? (uint32_t)watch_bytes(only->filter) : 0;
+    h->bytes += w->bytes + w->watch_bytes;
+    watches_add(h->watches, &w->watch, topic, queue_id, only);
     LIST_INSERT_HEAD(&h->slots[(w->until_ms / TICK_MS + 1) % SLOTS], w, of_time);
     if (w->handle.id != 0)
         conn_join(h, w);
     return 0;
 }
 
+int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id)
+{
+    return add(h, w, topic, queue_id, NULL);
+}
+
+int hold_add_filtered(struct hold *h, struct held *w, const struct watch_filter *only, uint32_t queue_id,
+                      uint64_t end)
+{
+    w->unmatched_to = end;
+    return add(h, w, (struct str){only->topic->name, only->topic->name_len}, queue_id, only);
+}
+
 void hold_remove(struct hold *h, struct held *w)
 {
-    struct held_queue *q = w->queue;
     h->count--;
-    h->bytes -= w->bytes;
-    LIST_REMOVE(w, of_queue);
+    h->bytes -= w->bytes + w->watch_bytes;
+    w->unmatched_to = watch_unmatched_to(&w->watch, w->queue_id, w->unmatched_to);
+    watches_remove(h->watches, &w->watch);
     LIST_REMOVE(w, of_time);
     conn_leave(h, w);
-    queue_release(h, q);
 }
 
 static void wake(struct hold *h, struct held *w, enum hold_end why)
@@ -180,6 +131,17 @@ static void wake(struct hold *h, struct held *w, enum hold_end why)
 uint64_t hold_count(const struct hold *h)
 {
     return h->count;
+}
+
+void hold_watch(struct hold *h, struct watch *w, struct str topic, const struct watch_filter *only)
+{
+    ENSURE(w->on_due);
+    watches_add(h->watches, w, topic, WATCH_ALL_QUEUES, only);
+}
+
+void hold_unwatch(struct hold *h, struct watch *w)
+{
+    watches_remove(h->watches, w);
 }
 
 /* ---- waking ---- */
@@ -196,60 +158,53 @@ static struct held *next_late(struct hold *h)
     return NULL;
 }
 
-/* Somebody for whom messages have come, or NULL. */
-static struct held *next_with_news(struct hold *h)
+static bool wake_late(struct hold *h)
 {
-    struct held_queue *q;
-    while ((q = TAILQ_FIRST(&h->news))) {
-        if (!LIST_EMPTY(&q->woken))
-            return LIST_FIRST(&q->woken);
-        if (q->more_news) {
-            q->more_news = false;
-            queue_wake(q);
-            continue;
-        }
-        TAILQ_REMOVE(&h->news, q, link);
-        q->has_news = false;
-        queue_release(h, q);
-    }
-    return NULL;
+    struct held *w = next_late(h);
+    if (w)
+        wake(h, w, HOLD_TIME_IS_UP);
+    return w != NULL;
 }
 
-/* Anybody, as long as somebody is to be woken because this replica leads no longer; or NULL. */
-static struct held *next_leaving(struct hold *h)
+static bool wake_for_news(struct hold *h)
+{
+    struct watch *w = watches_next(h->watches);
+    if (!w)
+        return false;
+    if (w->on_due) {
+        hold_unwatch(h, w);
+        w->on_due(w);
+    } else {
+        wake(h, (struct held *)((char *)w - offsetof(struct held, watch)), HOLD_NEWS);
+    }
+    return true;
+}
+
+/* Wakes anybody, as long as somebody is to be woken because this replica leads no longer. */
+static bool wake_leaving(struct hold *h)
 {
     if (h->leaving == 0 || h->count == 0)
-        return NULL;
+        return false;
     h->leaving--;
-    struct held_queue *q = h->queues;
-    while (LIST_EMPTY(&q->waiting) && LIST_EMPTY(&q->woken))
-        q = q->hh.next;
-    return LIST_EMPTY(&q->woken) ? LIST_FIRST(&q->waiting) : LIST_FIRST(&q->woken);
+    while (LIST_EMPTY(&h->slots[h->leaving_slot]))
+        h->leaving_slot = (h->leaving_slot + 1) % SLOTS;
+    wake(h, LIST_FIRST(&h->slots[h->leaving_slot]), h->ending ? HOLD_TIME_IS_UP : HOLD_NEWS);
+    return true;
 }
 
 static bool wake_one(void *arg)
 {
     struct hold *h = arg;
-    enum hold_end why = HOLD_TIME_IS_UP;
-    struct held *w = next_late(h);
-    if (!w) {
-        why = HOLD_NEWS;
-        w = next_with_news(h);
-    }
-    if (!w) {
-        why = h->ending ? HOLD_TIME_IS_UP : HOLD_NEWS;
-        w = next_leaving(h);
-    }
-    if (!w)
-        return false;
     h->waking = true;
-    wake(h, w, why);
+    h->was_late = !h->was_late && wake_late(h);
+    bool has_woken = h->was_late || wake_for_news(h) || wake_late(h) || wake_leaving(h);
     h->waking = false;
-    return true;
+    return has_woken;
 }
 
-static void wake_some(struct hold *h)
+static void wake_some(void *arg)
 {
+    struct hold *h = arg;
     if (!h->waking && !h->work.waits)
         pieces_start(h->pieces, &h->work);
 }
@@ -264,21 +219,12 @@ static void on_tick(void *arg)
 
 void hold_on_arrival(struct hold *h, struct str topic, uint32_t queue_id)
 {
-    struct held_queue *q = h->count > 0 ? queue_find(h, topic, queue_id) : NULL;
-    if (!q)
-        return;
-    if (q->has_news) {
-        q->more_news = q->more_news || !LIST_EMPTY(&q->waiting);
-        return;
-    }
-    q->has_news = true;
-    TAILQ_INSERT_TAIL(&h->news, q, link);
-    queue_wake(q);
+    watches_alert(h->watches, topic, queue_id);
 }
 
 void hold_run(struct hold *h)
 {
-    if (!TAILQ_EMPTY(&h->news))
+    if (watches_may_be_due(h->watches))
         wake_some(h);
 }
 
@@ -315,7 +261,7 @@ struct hold *hold_new(struct loop *loop, struct pieces *pieces)
     h->loop = loop;
     h->pieces = pieces;
     h->work = (struct piecework){.next = wake_one, .arg = h};
-    TAILQ_INIT(&h->news);
+    h->watches = watches_new(loop, wake_some, h);
     timer_init(&h->timer, loop, on_tick, h);
     return h;
 }
@@ -327,15 +273,18 @@ void hold_free(struct hold *h)
         while (!LIST_EMPTY(&h->slots[i]))
             wake(h, LIST_FIRST(&h->slots[i]), HOLD_TIME_IS_UP);
     }
-    (void)next_with_news(h); /* lets go of the queues that have news for nobody */
+    watches_alert_all(h->watches);
+    while (wake_for_news(h))
+        continue;
+    watches_free(h->watches);
     timer_release(&h->timer);
     free(h);
 }
 
 static void on_arrival(void *self, const struct front_event *e)
 {
-    hold_on_arrival(self, (struct str){e->arrival.topic->name, e->arrival.topic->name_len},
-                    e->arrival.queue_id);
+    const struct hold *h = self;
+    watches_on_messages(h->watches, e->f->state, e->arrival.topic, e->arrival.queue_id);
 }
 
 static void on_resume(void *self, const struct front_event *)

@@ -2,15 +2,15 @@
  * hold.h - long polling: who waits for messages of a queue.
  *
  * A waiter is woken once: by a message, by its time, or because this replica leads no longer. Many may have to be woken
- * at the same moment, so they are woken in pieces (common/runtime/pieces.h). What a waiter is, pull or otherwise, is
- * not known here. Loop thread.
+ * at the same moment, so they are woken in pieces (common/runtime/pieces.h). watches.h says which messages wake whom.
+ * What a waiter is, pull or otherwise, is not known here. Loop thread.
  */
 #ifndef BROKER_FRONT_HOLD_H
 #define BROKER_FRONT_HOLD_H
 
 #include <sys/queue.h>
 
-#include "broker/state/state.h"
+#include "broker/pipeline/filter/watches.h"
 #include "common/rpc/client_handle.h"
 #include "common/runtime/pieces.h"
 
@@ -30,9 +30,13 @@ struct held {
     uint64_t until_ms;                               /* loop time, at most HOLD_LONGEST_MS from now */
     struct client_handle handle;                     /* of its client, if that is connected to this replica */
     size_t bytes;                                    /* memory it takes */
+    /* hold_add_filtered begins it at the queue's end. Before a wake it is moved over the messages that
+     * the filter is known to drop. */
+    uint64_t unmatched_to;
     /* private */
-    LIST_ENTRY(held) of_queue, of_conn, of_time;
-    struct held_queue *queue;
+    struct watch watch;
+    uint32_t queue_id, watch_bytes;
+    LIST_ENTRY(held) of_conn, of_time;
     struct held_conn *conn;
 };
 
@@ -43,11 +47,19 @@ void hold_free(struct hold *h);
 /* ERR_BUSY: too many wait. ERR_CLOSED: the client's connection has closed meanwhile. ERR_TIMEOUT: this process ends,
  * and it is a client of its own. Those of other replicas wait for the next leader. */
 int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id) MUSTCHECK;
+/* The same for a waiter at `end`, the queue's end, that wants only some messages. */
+int hold_add_filtered(struct hold *h, struct held *w, const struct watch_filter *only, uint32_t queue_id,
+                      uint64_t end) MUSTCHECK;
 /* Takes a held waiter out without waking it. */
 void hold_remove(struct hold *h, struct held *w);
 uint64_t hold_count(const struct hold *h);
 
-/* Messages were applied to a queue. Called from within apply: nobody is woken yet. */
+/* Watches all queues of a topic, without a deadline, for somebody who serves several waiters. `only` may be NULL. The
+ * watch is removed before its on_due is called, which is at the latest in hold_free. */
+void hold_watch(struct hold *h, struct watch *w, struct str topic, const struct watch_filter *only);
+void hold_unwatch(struct hold *h, struct watch *w);
+
+/* All who wait for this queue must look again, whatever their filters. Apply may call it: nobody is woken yet. */
 void hold_on_arrival(struct hold *h, struct str topic, uint32_t queue_id);
 /* Once per turn in which entries were applied: wake those who wait for them. */
 void hold_run(struct hold *h);

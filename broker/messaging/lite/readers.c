@@ -10,6 +10,7 @@
  * itself may go on to twice as many, so that busy lite topics cannot keep it from reaching the rest. */
 #define READY_MAX       4096u
 #define SCAN_BUCKETS    1024u /* Limits a scan's work in one turn of the loop. */
+#define UPDATES_AT_ONCE 32u   /* Limits the readers that one step tells of a change. */
 #define ATTEMPT_BUCKETS 4096u
 #define READER_KEY_MAX  (4 + GROUP_NAME_MAX + 1 + CLIENT_ID_MAX)
 #define HOLD_TOPIC      STR("$") /* No topic has this name. A reader's serial number serves as the queue id. */
@@ -44,11 +45,41 @@ struct reader {
     char key[];
 };
 
+/* The wildcard readers of one parent topic. */
+struct wildcards {
+    uint32_t topic_uid;
+    LIST_HEAD(, reader) readers;
+    UT_hash_handle hh;
+};
+
+/* Where a walk over the readers of a lite topic stands: at a wildcard reader, or else at a subscription. */
+struct place {
+    struct reader *wildcard;
+    const struct lite_subscription *subscription;
+};
+
+/* A change of a lite topic that has too many readers to tell them at once. */
+struct change {
+    struct readers *all;
+    struct piecework work;
+    TAILQ_ENTRY(change) link;
+    bool must_repeat; /* The lite topic has changed again since the first reader was told. */
+    /* These name the next reader, since it may go between two steps. The client is empty for a wildcard group. */
+    char group[GROUP_NAME_MAX + 1], client[CLIENT_ID_MAX + 1];
+    UT_hash_handle hh;
+    struct light_name name; /* Its text lies in `key`. */
+    char key[];
+};
+
 struct readers {
     const struct front *f;
     struct lite *lite;
     struct reader *table;
-    LIST_HEAD(, reader) wildcards;
+    struct wildcards *wildcards;
+    struct change *changes;
+    struct timer start_changes;
+    TAILQ_HEAD(, change)
+    new_changes; /* Their work is started from that timer, because apply may be running. */
     LIST_HEAD(hint_list, hint) by_attempt[ATTEMPT_BUCKETS];
     uint32_t serial;
     dl_term_t term;    /* The readers were made in this term. */
@@ -268,6 +299,35 @@ static struct reader *find(const struct readers *all, uint32_t topic_uid, struct
     return r;
 }
 
+static struct wildcards *find_wildcards(const struct readers *all, uint32_t topic_uid)
+{
+    struct wildcards *found;
+    HASH_FIND(hh, all->wildcards, &topic_uid, sizeof topic_uid, found);
+    return found;
+}
+
+static void add_wildcard(struct readers *all, struct reader *r)
+{
+    struct wildcards *of_topic = find_wildcards(all, r->topic_uid);
+    if (!of_topic) {
+        of_topic = mem_new(1, sizeof *of_topic);
+        of_topic->topic_uid = r->topic_uid;
+        HASH_ADD(hh, all->wildcards, topic_uid, sizeof r->topic_uid, of_topic);
+    }
+    LIST_INSERT_HEAD(&of_topic->readers, r, of_wildcards);
+}
+
+static void remove_wildcard(struct readers *all, struct reader *r)
+{
+    struct wildcards *of_topic = find_wildcards(all, r->topic_uid);
+    ENSURE(of_topic);
+    LIST_REMOVE(r, of_wildcards);
+    if (!LIST_EMPTY(&of_topic->readers))
+        return;
+    HASH_DEL(all->wildcards, of_topic);
+    free(of_topic);
+}
+
 static struct reader *add_reader(struct readers *all, uint32_t topic_uid, struct str group, struct str client)
 {
     struct reader *r = mem_new(1, sizeof *r + 4 + group.len + 1 + client.len);
@@ -281,7 +341,7 @@ static struct reader *add_reader(struct readers *all, uint32_t topic_uid, struct
     timer_init(&r->scan.timer, all->f->loop, on_scan_timer, r);
     HASH_ADD_KEYPTR(hh, all->table, r->key, len, r);
     if (client.len == 0)
-        LIST_INSERT_HEAD(&all->wildcards, r, of_wildcards);
+        add_wildcard(all, r);
     update_all_hints(r);
     return r;
 }
@@ -292,7 +352,7 @@ static void remove_reader(struct readers *all, struct reader *r)
     HASH_ITER(hh, r->hints, h, next)
         remove_hint(r, h);
     if (r->client.len == 0)
-        LIST_REMOVE(r, of_wildcards);
+        remove_wildcard(all, r);
     HASH_DEL(all->table, r); /* NOLINT(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
     timer_release(&r->scan.timer);
     free(r);
@@ -350,10 +410,126 @@ static bool is_concerned(const struct reader *r, struct light_name name, struct 
     return r && r->topic_uid == name.topic_uid && (group.len == 0 || str_eq(group, r->group));
 }
 
+static bool keeps_hints(const struct readers *all)
+{
+    if (!all->table || all->f->stopped)
+        return false;
+    const struct gate_role *role = gate_role(all->f->gate);
+    return role->serving && role->term == all->term;
+}
+
+static struct place first_place(const struct readers *all, struct light_name name)
+{
+    const struct wildcards *of_topic = find_wildcards(all, name.topic_uid);
+    return (struct place){of_topic ? LIST_FIRST(&of_topic->readers) : NULL,
+                          lite_subscribers(all->f->state, name)};
+}
+
+/* Updates the hints of the next readers that are in `group`, or in any if that is empty. Returns true if some are
+ * left. */
+static bool update_some(struct readers *all, struct light_name name, struct str group, struct place *at)
+{
+    uint32_t count = 0;
+    for (; at->wildcard && count < UPDATES_AT_ONCE;
+         at->wildcard = LIST_NEXT(at->wildcard, of_wildcards), count++)
+        if (is_concerned(at->wildcard, name, group))
+            update_hint(at->wildcard, name.name, false);
+    for (; at->subscription && count < UPDATES_AT_ONCE;
+         at->subscription = LIST_NEXT(at->subscription, of_topic), count++) {
+        const struct lite_client *c = at->subscription->client;
+        struct reader *r = find(all, name.topic_uid, str_of(c->group->name), str_of(c->name));
+        if (is_concerned(r, name, group))
+            update_hint(r, name.name, true);
+    }
+    return at->wildcard || at->subscription;
+}
+
+static void save_place(struct change *change, struct place at)
+{
+    const struct lite_client *c = at.wildcard ? NULL : at.subscription->client;
+    ENSURE(str_copy(c ? str_of(c->group->name) : at.wildcard->group, change->group, sizeof change->group));
+    ENSURE(str_copy(c ? str_of(c->name) : STR(""), change->client, sizeof change->client));
+}
+
+/* The walk begins anew if its next reader has gone. */
+static struct place saved_place(const struct change *change)
+{
+    const struct state *state = change->all->f->state;
+    struct light_name name = change->name;
+    struct str group = str_of(change->group), client = str_of(change->client);
+    struct place first = first_place(change->all, name);
+    if (group.len == 0)
+        return first;
+    if (client.len == 0) {
+        struct reader *r = find(change->all, name.topic_uid, group, client);
+        return r ? (struct place){r, first.subscription} : first;
+    }
+    const struct lite_subscription *subscription = lite_subscription_find(
+        state, lite_client_find(light_group_find(state, name.topic_uid, group), client), name.name);
+    return subscription ? (struct place){NULL, subscription} : first;
+}
+
+static void free_change(struct readers *all, struct change *change)
+{
+    ENSURE(all->changes);
+    HASH_DEL(all->changes, change);
+    free(change);
+}
+
+static bool spread_change(void *arg)
+{
+    struct change *change = arg;
+    struct readers *all = change->all;
+    if (!keeps_hints(all)) {
+        free_change(all, change);
+        return false;
+    }
+    struct place at = saved_place(change);
+    bool goes_on = update_some(all, change->name, STR(""), &at);
+    if (goes_on) {
+        save_place(change, at);
+    } else if (change->must_repeat) {
+        change->group[0] = '\0';
+        change->must_repeat = false;
+        goes_on = true;
+    } else {
+        free_change(all, change);
+    }
+    hold_run(all->lite->hold);
+    return goes_on;
+}
+
+static void start_changes(void *arg)
+{
+    struct readers *all = arg;
+    for (struct change *change; !all->f->stopped && (change = TAILQ_FIRST(&all->new_changes));) {
+        TAILQ_REMOVE(&all->new_changes, change, link);
+        pieces_start(all->f->pieces, &change->work);
+    }
+}
+
+/* Has all readers of the lite topic told in later turns. The changes of one parent share a place among the pieces. */
+static void spread_later(struct readers *all, struct light_name name)
+{
+    struct change *change = mem_new(1, sizeof *change + sizeof name.topic_uid + name.name.len + 1), *known;
+    size_t len = write_key(change->key, name.topic_uid, name.name, STR(""));
+    HASH_FIND(hh, all->changes, change->key, len, known);
+    if (known) {
+        known->must_repeat |= known->group[0] != '\0';
+        free(change);
+        return;
+    }
+    change->all = all;
+    change->name = (struct light_name){name.topic_uid, {change->key + sizeof name.topic_uid, name.name.len}};
+    change->work = (struct piecework){.next = spread_change, .arg = change, .client = name.topic_uid};
+    HASH_ADD_KEYPTR(hh, all->changes, change->key, len, change);
+    TAILQ_INSERT_TAIL(&all->new_changes, change, link);
+    timer_start(&all->start_changes, 0);
+}
+
 void readers_on_change(struct readers *all, struct light_name name, struct str group)
 {
-    const struct gate_role *role = gate_role(all->f->gate);
-    if (!all->table || all->f->stopped || !role->serving || role->term != all->term)
+    if (!keeps_hints(all))
         return;
     if (name.name.len == 0) {
         for (struct reader *r = all->table; r; r = r->hh.next)
@@ -361,16 +537,9 @@ void readers_on_change(struct readers *all, struct light_name name, struct str g
                 update_all_hints(r);
         return;
     }
-    for (struct reader *r = LIST_FIRST(&all->wildcards); r; r = LIST_NEXT(r, of_wildcards))
-        if (is_concerned(r, name, group))
-            update_hint(r, name.name, false);
-    for (const struct lite_subscription *sub = lite_subscribers(all->f->state, name); sub;
-         sub = LIST_NEXT(sub, of_topic)) {
-        struct reader *r =
-            find(all, name.topic_uid, str_of(sub->client->group->name), str_of(sub->client->name));
-        if (is_concerned(r, name, group))
-            update_hint(r, name.name, true);
-    }
+    struct place at = first_place(all, name);
+    if (update_some(all, name, group, &at))
+        spread_later(all, name);
 }
 
 uint64_t readers_idle_ms(struct readers *all, uint32_t topic_uid, struct str group, struct str client)
@@ -390,11 +559,18 @@ struct readers *lite_readers_new(const struct front *f, struct lite *lite)
     struct readers *all = mem_new(1, sizeof *all);
     all->f = f;
     all->lite = lite;
+    TAILQ_INIT(&all->new_changes);
+    timer_init(&all->start_changes, f->loop, start_changes, all);
     return all;
 }
 
 void lite_readers_free(struct readers *all)
 {
+    while (all->changes) {
+        pieces_stop(all->f->pieces, &all->changes->work);
+        free_change(all, all->changes);
+    }
+    timer_release(&all->start_changes);
     remove_idle(all, 0);
     free(all);
 }

@@ -2,8 +2,8 @@
  * readers.h - the leader's knowledge of which lite topics have messages for whom, so that a pop need not search.
  *
  * A reader is one client of a lite group, or a whole wildcard group. It has a hint for each of its lite topics with
- * unconsumed messages. A hint is ready, or has a timer for the end of the invisible time. Hints are never too few, but
- * may be outdated, and a new leader makes them anew. Loop thread.
+ * unconsumed messages. A hint is ready, or has a timer for the end of the invisible time. Hints may be outdated, and
+ * are too few only while a change is being spread. A new leader makes them anew. Loop thread.
  */
 #ifndef BROKER_LITE_READERS_H
 #define BROKER_LITE_READERS_H
@@ -36,7 +36,8 @@ int reader_hold(const struct reader *r, struct held *w) MUSTCHECK;
 /* Remembers the connection on which the client subscribes, for readers_handle. */
 void reader_set_handle(struct reader *r, struct client_handle handle);
 
-/* Updates the hints; the arguments are those of light_watcher.on_change. hold_run wakes the pops. */
+/* Updates the hints; the arguments are those of light_watcher.on_change. hold_run wakes the pops. Of a lite
+ * topic with many readers, most are told in later turns. */
 void readers_on_change(struct readers *all, struct light_name name, struct str group);
 /* Returns the open connection on which the client has subscribed at this replica, or NULL. */
 const struct client_handle *readers_handle(const struct readers *all, uint32_t topic_uid, struct str group,

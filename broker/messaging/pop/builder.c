@@ -239,14 +239,17 @@ void builder_start_read(struct builder *b, uint64_t from, uint64_t end, uint32_t
     b->is_waiting = true;
     b->scan_from = from;
     b->on_read = done;
+    const struct filter *filter = b->matching || pop->home ? NULL : pop->filter;
     harvest_start(b->f, b->pops->group_progress,
                   &(struct harvest_order){.group = b->d->group,
                                           .topic = b->d->topic,
-                                          .filter = b->matching || pop->home ? NULL : pop->filter,
+                                          .filter = filter,
                                           .topic_uid = b->d->topic_uid,
                                           .queue_id = b->queue_id,
                                           .from = from,
                                           .end = end,
+                                          .unmatched_to =
+                                              filter ? dispatcher_unmatched_to(pop, b->queue_id, from) : from,
                                           .count_max = count,
                                           .client = pending_client(pop->request),
                                           .pull_bytes = pop->held.bytes,

@@ -140,6 +140,7 @@ static void keep_leased_messages(struct round *r, const uint8_t *outcomes)
 static void try_again(struct pop *pop, bool is_table_full)
 {
     const struct front *f = pop->dispatcher->pops->f;
+    pop->dispatcher->skip_due_ms = loop_now_ms(f->loop) + POP_RECHECK_MS;
     if (is_table_full && pop->home) {
         dispatcher_leave_retries(pop, true);
     } else if (is_table_full) {

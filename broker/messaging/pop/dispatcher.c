@@ -14,6 +14,8 @@
 struct topic_dispatchers {
     uint32_t topic_uid;
     struct dispatcher *by_group;
+    TAILQ_HEAD(, dispatcher) ready;
+    TAILQ_ENTRY(topic_dispatchers) ready_link;
     UT_hash_handle hh;
 };
 
@@ -37,13 +39,25 @@ struct dispatcher *dispatcher_find(struct pops *pops, struct str group, uint32_t
     return d;
 }
 
+static void remove_ready(struct dispatcher *d)
+{
+    d->is_ready = false;
+    TAILQ_REMOVE(&d->siblings->ready, d, ready_link);
+    if (TAILQ_EMPTY(&d->siblings->ready))
+        TAILQ_REMOVE(&d->pops->ready, d->siblings, ready_link);
+}
+
 void dispatcher_free(struct dispatcher *d)
 {
     struct topic_dispatchers *siblings = d->siblings;
     ENSURE(d->users == 0);
     d->pops->last_found = NULL;
     if (d->is_ready)
-        TAILQ_REMOVE(&d->pops->ready, d, ready_link);
+        remove_ready(d);
+    if (watch_is_added(&d->watch))
+        hold_unwatch(d->pops->hold, &d->watch);
+    filter_free(d->watched);
+    free(d->watched_from);
     HASH_DEL(siblings->by_group, d);
     if (!siblings->by_group) {
         HASH_DEL(d->pops->topics, siblings);
@@ -67,12 +81,18 @@ static void on_timer(void *arg)
     dispatcher_wake(d);
 }
 
+static void on_messages(struct watch *watch)
+{
+    dispatcher_wake((struct dispatcher *)watch);
+}
+
 struct dispatcher *dispatcher_get(struct pops *pops, struct str group, const struct topic *t)
 {
     struct dispatcher *d = dispatcher_find(pops, group, t->uid);
     if (d)
         return d;
     d = mem_new(1, sizeof *d + group.len + t->name_len + 2);
+    d->watch.on_due = on_messages;
     d->pops = pops;
     d->group = (struct str){memcpy(d->names, group.p, group.len), group.len};
     d->topic = (struct str){memcpy(d->names + group.len + 1, t->name, t->name_len), t->name_len};
@@ -87,6 +107,7 @@ struct dispatcher *dispatcher_get(struct pops *pops, struct str group, const str
     if (!d->siblings) {
         d->siblings = mem_new(1, sizeof *d->siblings);
         d->siblings->topic_uid = t->uid;
+        TAILQ_INIT(&d->siblings->ready);
         HASH_ADD(hh, pops->topics, topic_uid, sizeof t->uid, d->siblings);
     }
     HASH_ADD_KEYPTR(hh, d->siblings->by_group, d->group.p, d->group.len, d);
@@ -115,10 +136,24 @@ void dispatcher_schedule(struct dispatcher *d)
     if (d->is_ready)
         return;
     d->is_ready = true;
-    TAILQ_INSERT_TAIL(&pops->ready, d, ready_link);
+    if (TAILQ_EMPTY(&d->siblings->ready))
+        TAILQ_INSERT_TAIL(&pops->ready, d->siblings, ready_link);
+    TAILQ_INSERT_TAIL(&d->siblings->ready, d, ready_link);
     if (!pops->is_scheduled)
         timer_start(&pops->turn, 0);
     pops->is_scheduled = true;
+}
+
+struct dispatcher *dispatchers_take_ready(struct pops *pops)
+{
+    struct topic_dispatchers *topic = TAILQ_FIRST(&pops->ready);
+    if (!topic)
+        return NULL;
+    TAILQ_REMOVE(&pops->ready, topic, ready_link);
+    TAILQ_INSERT_TAIL(&pops->ready, topic, ready_link);
+    struct dispatcher *d = TAILQ_FIRST(&topic->ready);
+    remove_ready(d);
+    return d;
 }
 
 void dispatcher_wake(struct dispatcher *d)
@@ -152,11 +187,74 @@ void dispatcher_back_off(struct dispatcher *d, uint64_t filter_id)
     timer_start(&d->timer, PAUSE_MS);
 }
 
-void pops_on_arrival(struct pops *pops, uint32_t topic_uid)
+void dispatchers_wake_topic(struct pops *pops, uint32_t topic_uid)
 {
-    const struct topic_dispatchers *siblings = find_topic(pops, topic_uid);
-    for (struct dispatcher *d = siblings ? siblings->by_group : NULL; d; d = d->hh.next)
-        dispatcher_wake(d);
+    const struct topic_dispatchers *siblings = pops->f->stopped ? NULL : find_topic(pops, topic_uid);
+    if (!siblings)
+        return;
+    hold_on_arrival(pops->hold, siblings->by_group->topic, WATCH_ALL_QUEUES);
+    hold_run(pops->hold);
+}
+
+/* Returns the filter that all its pops have, or NULL. The set does not know the filters of peeks and notifications. */
+static struct filter *common_filter(const struct dispatcher *d)
+{
+    const struct filter_set *set = &d->filters->set;
+    if (set->count != 1 || !set->uses[0].filter)
+        return NULL;
+    for (uint32_t i = 2 * (POP_TAKE + 1); i < POP_CLASSES; i++)
+        if (d->waiting_in_class[i] > 0)
+            return NULL;
+    return set->uses[0].filter;
+}
+
+static void note_ends(struct dispatcher *d, const struct topic *t)
+{
+    d->watched_queues = t->queue_count;
+    d->watched_from = mem_resize(d->watched_from, t->queue_count, sizeof *d->watched_from);
+    uint64_t min;
+    for (uint32_t id = 0; id < t->queue_count; id++)
+        ENSURE(state_queue_bounds(d->pops->f->state, d->topic, id, &min, &d->watched_from[id]) == 0);
+}
+
+void dispatcher_watch(struct dispatcher *d)
+{
+    const struct front *f = d->pops->f;
+    struct filter *filter = common_filter(d);
+    if (f->stopped || (watch_is_added(&d->watch) && filter == d->watched))
+        return;
+    if (watch_is_added(&d->watch))
+        hold_unwatch(d->pops->hold, &d->watch);
+    const struct topic *t = filter ? dispatcher_topic(d) : NULL;
+    filter_free(d->watched);
+    d->watched = t ? filter_share(filter) : NULL;
+    hold_watch(d->pops->hold, &d->watch, d->topic, t ? &(struct watch_filter){filter, f->state, t} : NULL);
+    if (t && !watch_has_tags(&d->watch))
+        note_ends(d, t);
+    dispatcher_wake(d); /* Messages may have come while nobody watched. */
+}
+
+static bool is_watched_for(const struct pop *pop)
+{
+    const struct dispatcher *d = pop->dispatcher;
+    return d->watched && watch_is_added(&d->watch) && pop->kind == POP_TAKE && !pop->home &&
+           filter_equals(pop->filter, d->watched);
+}
+
+uint64_t dispatcher_unmatched_to(const struct pop *pop, uint32_t queue_id, uint64_t from)
+{
+    return is_watched_for(pop) ? watch_unmatched_to(&pop->dispatcher->watch, queue_id, from) : from;
+}
+
+bool dispatcher_leaves_unread(const struct pop *pop, uint32_t queue_id, uint64_t from, uint64_t end)
+{
+    const struct dispatcher *d = pop->dispatcher;
+    if (!is_watched_for(pop) || (!pop->has_waited && pop->empty_rounds == 0) ||
+        loop_now_ms(d->pops->f->loop) >= d->skip_due_ms)
+        return false;
+    if (watch_has_tags(&d->watch))
+        return watch_unmatched_to(&d->watch, queue_id, from) >= end;
+    return queue_id < d->watched_queues && from >= d->watched_from[queue_id];
 }
 
 static void free_pop(struct pop *pop)
@@ -231,6 +329,7 @@ static void add_waiting(struct pop *pop)
 {
     TAILQ_INSERT_TAIL(&pop->dispatcher->waiting, pop, link);
     pop->dispatcher->waiting_in_class[pop_class(pop)]++;
+    dispatcher_watch(pop->dispatcher);
 }
 
 static void remove_waiting(struct pop *pop)

@@ -54,6 +54,14 @@ static inline uint32_t pop_class(const struct pop *pop)
 }
 
 struct dispatcher {
+    /* It comes first, because hold.c gives it back. While a pop waits, it is added or `has_news` is set. */
+    struct watch watch;
+    struct filter
+        *watched; /* The watch has this filter, of which the dispatcher is an owner. It may be NULL. */
+    /* For a filter that is not indexed by tags, these are the ends of the queues when the watch was added. */
+    uint64_t *watched_from;
+    uint32_t watched_queues;
+    uint64_t skip_due_ms; /* See dispatcher_leaves_unread. */
     struct pops *pops;
     struct str group, topic; /* Both have a NUL behind them. */
     uint32_t topic_uid;
@@ -66,7 +74,7 @@ struct dispatcher {
     uint32_t rotation;             /* The next round begins at this queue. */
     uint64_t checked_ms;           /* It is the lease time at which the waiting pops last found nothing. */
     bool has_news;                 /* The waiting pops may find something. */
-    bool is_ready;                 /* It is in pops.ready. */
+    bool is_ready;                 /* It is in the `ready` of its siblings. */
     bool is_paused;                /* It serves nobody until its timer fires. */
     bool is_backing_off;           /* It serves only `arrived` until its timer fires. */
     bool is_building;              /* A round waits for the disk or for an SQL filter. */
@@ -99,8 +107,8 @@ struct pops {
     struct topic_dispatchers *topics;
     struct dispatcher
         *last_found; /* The acks of one entry usually have the same dispatcher. It may be NULL. */
-    TAILQ_HEAD(, dispatcher) ready;
-    struct timer turn; /* It serves the ready dispatchers. */
+    TAILQ_HEAD(, topic_dispatchers) ready; /* These topics have a ready dispatcher. */
+    struct timer turn;                     /* It serves the ready dispatchers. */
     bool is_scheduled;
     bool reads_ahead; /* A round loads index blocks early. Only one may, to leave room for other loads. */
     uint32_t count, dead_letters; /* These count the pops, and the dead letters that are being stored. */
@@ -119,7 +127,19 @@ const struct topic *dispatcher_topic(const struct dispatcher *d);
 
 /* Has the dispatcher served soon. */
 void dispatcher_schedule(struct dispatcher *d);
-/* The same, and its waiting pops look again. `d` may be NULL. */
+/* Takes the next dispatcher to serve, or returns NULL. Topics take turns, and so do the dispatchers of each. */
+struct dispatcher *dispatchers_take_ready(struct pops *pops);
+/* Has the waiting pops of all groups on this topic look again, in bounded steps. */
+void dispatchers_wake_topic(struct pops *pops, uint32_t topic_uid);
+/* Makes sure that the dispatcher hears of the messages that its pops want. Call it before looking for messages. */
+void dispatcher_watch(struct dispatcher *d);
+/* Returns an offset such that the pop's filter drops all messages from `from` to just before it, or `from`. */
+uint64_t dispatcher_unmatched_to(const struct pop *pop, uint32_t queue_id, uint64_t from);
+/* Returns true if a filtered pop that has found nothing before should not read these new messages yet. Otherwise each
+ * message that it drops would cost a log entry. The watch ends the delay, and so does skip_due_ms. */
+bool dispatcher_leaves_unread(const struct pop *pop, uint32_t queue_id, uint64_t from, uint64_t end);
+
+/* Has the dispatcher served soon, and its waiting pops look again. `d` may be NULL. */
 void dispatcher_wake(struct dispatcher *d);
 /* Serves nobody for a moment, so that a lasting failure does not become a busy loop. */
 void dispatcher_pause(struct dispatcher *d);

@@ -99,6 +99,8 @@ static struct pop *take_waiting(struct dispatcher *d)
     uint64_t idle[IDLE_SLOTS] = {0};       /* keys that have found nothing, by queue id */
     uint32_t classes = waiting_classes(d); /* those that may still find something */
     d->checked_ms = pop_progress_time(d->pops->f);
+    if (classes)
+        dispatcher_watch(d);
     for (struct pop *pop = TAILQ_FIRST(&d->waiting), *next; pop && classes; pop = next) {
         next = TAILQ_NEXT(pop, link);
         uint32_t class_bit = 1u << pop_class(pop);
@@ -211,6 +213,8 @@ static void start_round(struct pop *pop)
         dispatcher_visit_retries(pop, retries);
         return;
     }
+    if (pop->filter)
+        dispatcher_watch(d);
     d->is_building = true;
     round_start(pop, goes_by_priority(pop), on_round_built);
 }
@@ -263,11 +267,8 @@ static void on_turn(void *arg)
 {
     struct pops *pops = arg;
     uint64_t until_us = clock_mono_us() + PIECES_TURN_US;
-    for (struct dispatcher *d; (d = TAILQ_FIRST(&pops->ready)) && clock_mono_us() < until_us;) {
-        TAILQ_REMOVE(&pops->ready, d, ready_link);
-        d->is_ready = false;
-        serve(d);
-    }
+    while (!TAILQ_EMPTY(&pops->ready) && clock_mono_us() < until_us)
+        serve(dispatchers_take_ready(pops));
     steps_flush_if_urgent(pops->steps);
     pops->is_scheduled = !TAILQ_EMPTY(&pops->ready);
     if (pops->is_scheduled)
@@ -498,14 +499,9 @@ void pops_free(struct pops *pops)
     free(pops);
 }
 
-static void on_arrival(void *self, const struct front_event *e)
-{
-    pops_on_arrival(self, e->arrival.topic->uid);
-}
-
 static void on_static_progress(void *self, const struct front_event *e)
 {
-    pops_on_arrival(self, e->topic_uid);
+    dispatchers_wake_topic(self, e->topic_uid);
 }
 
 static void on_stopped(void *self, const struct front_event *)
@@ -519,7 +515,6 @@ static void on_free(void *self, const struct front_event *)
 }
 
 const struct module pops_module = {{
-    [EVENT_ARRIVAL] = on_arrival,
     [EVENT_STATIC_PROGRESS] = on_static_progress,
     [EVENT_STOPPED] = on_stopped,
     [EVENT_FREE] = on_free,

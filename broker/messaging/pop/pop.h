@@ -96,8 +96,6 @@ struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *
 void pops_stop(struct pops *pops);
 /* Call it after the proposals and the hold have been freed. */
 void pops_free(struct pops *pops);
-/* Messages were applied to a topic. It is called from within apply, so the pops are served in the next turn. */
-void pops_on_arrival(struct pops *pops, uint32_t topic_uid);
 /* The leader's response to a request that this follower has forwarded will not reach its client. If it was a pop, also
  * of lite topics, its messages become visible at once, and the attempt does not count. */
 void pops_on_response_dropped(struct pending *p, struct str frame);

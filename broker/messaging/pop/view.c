@@ -50,6 +50,9 @@ int view_end(const struct pop *pop, const struct view *view, uint64_t *end, stru
 {
     const struct dispatcher *d = pop->dispatcher;
     *end = view->room > 0 ? view->max : view->cursor;
+    if (pop->filter && *end > view->cursor &&
+        dispatcher_leaves_unread(pop, view->queue_id, view->cursor, *end))
+        *end = view->cursor;
     if (!pop->fifo || *end <= view->cursor)
         return 0;
     const struct topic *t = state_topic(d->pops->f->state, d->topic);

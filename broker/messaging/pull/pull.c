@@ -210,6 +210,18 @@ static bool is_sealed(const struct pull *p)
     return t && t->uid == p->topic_uid && static_is_sealed(t, p->queue_id);
 }
 
+/* A pull that waits for something else than a message of its own is woken by each one. */
+static int hold(struct pull *p, struct bounds b)
+{
+    const struct topic *t = p->filter && !p->waits_for && p->offset == (int64_t)b.max
+                                ? state_topic_by_uid(p->f->state, p->topic_uid)
+                                : NULL;
+    if (!t)
+        return hold_add(p->pulling->hold, &p->held, p->topic, p->queue_id);
+    return hold_add_filtered(p->pulling->hold, &p->held, &(struct watch_filter){p->filter, p->f->state, t},
+                             p->queue_id, b.max);
+}
+
 /* There is nothing to give: wait for messages, or say so with `status`. */
 static void nothing(struct pull *p, enum pull_status status, const char *reason, struct bounds b)
 {
@@ -217,7 +229,7 @@ static void nothing(struct pull *p, enum pull_status status, const char *reason,
         answer(p, status, reason, (uint64_t)p->offset, b, NULL);
         return;
     }
-    int rc = hold_add(p->pulling->hold, &p->held, p->topic, p->queue_id);
+    int rc = hold(p, b);
     if (rc == ERR_TIMEOUT) {
         answer(p, status, reason, (uint64_t)p->offset, b, NULL);
     } else if (rc == ERR_CLOSED) {
@@ -361,12 +373,14 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .shared_read = p->was_woken ? p->pulling->shared_read : NULL,
                                   .done = on_harvested,
                                   .arg = p};
-    if (p->waits_for)
+    if (p->waits_for) {
         withholding_read_in_order(p->pulling->group_progress, &order, p->filter, p->waits_for);
-    else if (p->is_shared && withholding_checks_retries(p->pulling->group_progress, p->group, p->topic))
+    } else if (p->is_shared && withholding_checks_retries(p->pulling->group_progress, p->group, p->topic)) {
         withholding_read_retry(p->pulling->group_progress, &order, p->request);
-    else
+    } else {
+        order.unmatched_to = p->held.unmatched_to;
         harvest_start(p->f, p->pulling->group_progress, &order);
+    }
 }
 
 /* ---- the steps ---- */

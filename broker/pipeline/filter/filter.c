@@ -114,6 +114,16 @@ const struct sql *filter_sql(const struct filter *f)
     return f ? f->sql : NULL;
 }
 
+uint32_t filter_tag_count(const struct filter *f)
+{
+    return f->count;
+}
+
+int32_t filter_tag_hash(const struct filter *f, uint32_t index)
+{
+    return f->tags[index].hash;
+}
+
 /* The first tag with this hash, or with a greater one; f->count when there is none. */
 static uint32_t place_of(const struct filter *f, int32_t hash)
 {

@@ -29,6 +29,9 @@ size_t filter_size(const struct filter *f); /* its memory in bytes */
 
 /* Returns true if both have the same text of tags, or the same compiled condition. */
 bool filter_equals(const struct filter *a, const struct filter *b);
+/* Of a filter that goes by tags: how many it has, and the hash of one of them. */
+uint32_t filter_tag_count(const struct filter *f);
+int32_t filter_tag_hash(const struct filter *f, uint32_t index);
 /* May the message of this row pass? */
 bool filter_row(const struct filter *f, const struct index_row *row);
 /* The condition by which messages have to be judged, lent. NULL: the filter goes by tags. */
