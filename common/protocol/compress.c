@@ -5,6 +5,7 @@
 #include <lz4frame.h>
 #include <stdlib.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <zlib.h>
 #include <zstd.h>
 
@@ -15,6 +16,7 @@
 #define ZLIB_OR_GZIP   32 /* This makes zlib accept a gzip header too, which gRPC producers may send. */
 #define LZ4_FLAG       0x100
 #define CHUNK_BYTES    16384u
+#define INPUT_BYTES    65536u /* This limits the input of one step, which may yield no output at all. */
 
 /* What one step of inflating came to. */
 enum step { STEP_BAD, STEP_MORE, STEP_END /* of a stream or frame */ };
@@ -168,34 +170,64 @@ int body_deflate(const char *name, const void *data, size_t len, uint8_t **out, 
     return ERR_OK;
 }
 
-int body_inflate(int32_t sys_flag, const void *data, size_t len, size_t max_bytes, struct buf **out)
+struct inflation {
+    const struct method *method;
+    void *state;
+    struct str left;
+    struct bld body;
+};
+
+struct inflation *inflation_new(int32_t sys_flag, struct str data, size_t max_bytes)
 {
     const struct method *m = methods;
     while (m < methods + METHODS && m->flag != (sys_flag & SYS_COMPRESSION_MASK))
         m++;
     if (m == methods + METHODS)
-        return ERR_UNSUPPORTED;
-    struct bld body = bld_of(max_bytes);
-    const uint8_t *at = data, *end = at + len;
-    uint8_t chunk[CHUNK_BYTES];
-    void *state = m->open();
-    enum step step;
-    size_t written, taken;
-    do {
-        written = sizeof chunk;
-        taken = (size_t)(end - at);
-        step = m->step(state, chunk, &written, at, &taken);
-        if (step != STEP_BAD)
-            bld_bytes(&body, chunk, written);
-        at += taken;
-    } while (step != STEP_BAD && !body.full && (written > 0 || taken > 0) && (step == STEP_MORE || at < end));
-    m->close(state);
-    if (step == STEP_END && !body.full) {
-        *out = bld_take(&body);
+        return NULL;
+    struct inflation *inflation = mem_new(1, sizeof *inflation);
+    *inflation = (struct inflation){m, m->open(), data, bld_of(max_bytes)};
+    return inflation;
+}
+
+int inflation_run(struct inflation *inflation, int64_t *budget_bytes, struct buf **out)
+{
+    struct str *left = &inflation->left;
+    while (*budget_bytes > 0) {
+        uint8_t chunk[CHUNK_BYTES];
+        size_t written = sizeof chunk, taken = MIN(left->len, INPUT_BYTES);
+        enum step step = inflation->method->step(inflation->state, chunk, &written, left->p, &taken);
+        if (step == STEP_BAD)
+            return ERR_DAMAGED;
+        bld_bytes(&inflation->body, chunk, written);
+        *left = (struct str){left->p + taken, left->len - taken};
+        *budget_bytes -= (int64_t)(written + taken);
+        if (inflation->body.full)
+            return ERR_TOO_LARGE;
+        if (written + taken > 0 && (step == STEP_MORE || left->len > 0))
+            continue;
+        if (step != STEP_END)
+            return ERR_DAMAGED;
+        *out = bld_take(&inflation->body);
         return ERR_OK;
     }
-    int rc = body.full ? ERR_TOO_LARGE : ERR_DAMAGED;
-    bld_drop(&body);
+    return ERR_AGAIN;
+}
+
+void inflation_free(struct inflation *inflation)
+{
+    if (!inflation)
+        return;
+    inflation->method->close(inflation->state);
+    bld_drop(&inflation->body);
+    free(inflation);
+}
+
+int body_inflate(int32_t sys_flag, const void *data, size_t len, size_t max_bytes, struct buf **out)
+{
+    struct inflation *inflation = inflation_new(sys_flag, (struct str){data, len}, max_bytes);
+    int64_t budget_bytes = INT64_MAX;
+    int rc = inflation ? inflation_run(inflation, &budget_bytes, out) : ERR_UNSUPPORTED;
+    inflation_free(inflation);
     return rc;
 }
 

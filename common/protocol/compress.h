@@ -17,6 +17,13 @@ int body_deflate(const char *method, const void *data, size_t len, uint8_t **out
 int body_inflate(int32_t sys_flag, const void *data, size_t len, size_t max_bytes,
                  struct buf **out) MUSTCHECK;
 
+/* Does the same in steps. Returns NULL for an unknown method. `data` is lent until inflation_free. */
+struct inflation *inflation_new(int32_t sys_flag, struct str data, size_t max_bytes);
+/* Subtracts the bytes that it reads and writes from *budget_bytes, and returns ERR_AGAIN when that is used up. Any
+ * other result is the last, and is that of body_inflate. */
+int inflation_run(struct inflation *inflation, int64_t *budget_bytes, struct buf **out) MUSTCHECK;
+void inflation_free(struct inflation *inflation); /* It may be NULL. */
+
 /* For what replicas send each other: one LZ4 frame, behind `head` bytes that the caller fills. */
 struct buf *lz4_pack(struct str bytes, uint32_t head);
 /* Returns NULL if the frame is damaged or has more than max_bytes. */

@@ -217,6 +217,7 @@ void messaging_close(struct messaging *messaging)
     messaging->gateway.stopping = true;
     grpc_server_free(messaging->server);
     messaging->server = NULL;
+    consume_stop(&messaging->gateway);
     sessions_close_all(messaging->gateway.sessions);
     bridge_drain(messaging->gateway.bridge);
     ENSURE(messaging->gateway.calls == 0);

@@ -10,6 +10,8 @@
 
 struct grpc_consume {
     struct renewals *renewals;
+    struct inflater *inflater;
+    struct large_responses *large_responses;
     LIST_HEAD(, receive) receives; /* These ReceiveMessage calls are not finished. */
 };
 

@@ -7,6 +7,7 @@
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/grpc/consume/internal.h"
+#include "broker/protocols/grpc/consume/large_responses.h"
 #include "broker/protocols/grpc/consume/other_groups.h"
 #include "broker/protocols/grpc/consume/poll_time.h"
 #include "broker/protocols/grpc/consume/renewal.h"
@@ -22,7 +23,8 @@
 #define PAUSE_MS         100u /* A repeated pop and an error wait this long, because some SDKs retry at once. */
 #define ATTEMPT_ID_MAX   128u /* This limits the bytes of attempt_id, for which SDKs use a UUID. */
 
-/* It lies in the call's arena. At any time it waits either for a response (`waiting`) or for the timer `pause`. */
+/* It lies in the call's arena. At any time it waits either for the timer `pause`, or (`waiting`) for a response or its
+ * writing. */
 struct receive {
     struct call *call;
     struct receipt source;           /* What the receipts of its messages have in common. */
@@ -84,16 +86,29 @@ static void fail(struct receive *r, Mq__Status *failure)
         timer_start(&r->pause, PAUSE_MS);
 }
 
+static void on_written(struct call *call, bool is_delivered)
+{
+    struct receive *r = call->data;
+    r->waiting = false;
+    if (is_delivered)
+        finish(r);
+    else
+        answer(r, not_found(r));
+}
+
 static void deliver(struct receive *r, const struct bridge_result *result)
 {
     if (r->visited) {
         r->source.handle.broker = str_of(r->visited->broker->name);
         r->source.address = r->visited->is_local ? NULL : r->visited->address;
     }
-    if (stream_deliver(r->call, &r->source, r->lite, result))
-        finish(r);
+    int rc = stream_deliver(r->call, &r->source, r->lite, result);
+    r->waiting = rc == ERR_TOO_LARGE;
+    if (r->waiting)
+        large_responses_add(r->call->gateway->consume->large_responses, r->call, &r->source, r->lite, result,
+                            on_written);
     else
-        answer(r, not_found(r));
+        on_written(r->call, rc == 0);
 }
 
 /* ---- popping ---- */

@@ -8,12 +8,13 @@
 #include "broker/protocols/grpc/consume/internal.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
+#include "broker/protocols/grpc/core/inflater.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
 #include "broker/state/base/hash.h"
 #include "common/base/clock.h"
+#include "common/base/mem.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/compress.h"
 #include "common/protocol/lite.h"
 
 #define ENVELOPE_BYTES (128u << 10) /* It covers what a call holds besides one body. */
@@ -25,6 +26,9 @@ struct stream {
     struct call *call;
     struct receipt common; /* What the receipts of its messages share. */
     bool is_lite;
+    bool is_small;               /* It is given up if its bodies exceed STREAM_SMALL_BYTES. */
+    struct rd left;              /* These stored messages have no item yet. */
+    struct inflation *inflation; /* It is that of the first of them, or NULL. */
     struct item {
         struct str lite_topic;
         uint64_t offset;
@@ -83,35 +87,43 @@ static size_t room_bytes(const struct stream *s)
     return (size_t)(budget - MIN(budget, s->body_bytes));
 }
 
-/* Inflates a compressed body into *plain. Fails as body_inflate does, also for a plain body. */
-static int inflate_within(const struct message *m, size_t max_bytes, struct buf **plain)
+/* Inflates a compressed body into *plain. Fails as inflater_inflate does, also for a plain body. */
+static int inflate_within(struct stream *s, const struct message *m, size_t max_bytes, int64_t *work_bytes,
+                          struct buf **plain)
 {
     if (!(m->sys_flag & SYS_COMPRESSED))
         return m->body.len > max_bytes ? ERR_TOO_LARGE : 0;
-    return body_inflate(m->sys_flag, m->body.p, m->body.len, max_bytes, plain);
+    return inflater_inflate(s->call->gateway->consume->inflater, m, max_bytes, work_bytes, &s->inflation,
+                            plain);
 }
 
-/* `stored` are the bytes of `m`. */
-static void examine(struct stream *s, struct item *item, const struct message *m, struct str stored)
+/* `stored` are the bytes of `m`. Returns false if that needs more work than is left, or than a small stream may do. */
+static bool examine(struct stream *s, struct item *item, const struct message *m, struct str stored,
+                    int64_t *work_bytes)
 {
     size_t room = room_bytes(s);
-    int rc = inflate_within(m, room, &item->plain);
+    size_t tried =
+        s->is_small ? MIN(room, STREAM_SMALL_BYTES - MIN(s->body_bytes, STREAM_SMALL_BYTES)) : room;
+    int rc = inflate_within(s, m, tried, work_bytes, &item->plain);
+    if (rc == ERR_AGAIN || (rc == ERR_TOO_LARGE && tried < room))
+        return false;
     s->is_full = rc == ERR_TOO_LARGE && s->examined > 0;
     if (s->is_full)
-        return;
+        return true;
     size_t body_bytes = item->plain ? item->plain->len : m->body.len;
     s->examined++;
     s->body_bytes += rc == ERR_TOO_LARGE ? room : body_bytes;
     /* Whoever reads a dead-letter queue wants to see just these messages, and gets their stored bytes. */
     if (rc != 0 && !str_starts(s->common.topic, DLQ_PREFIX)) {
         item->failure = rc == ERR_TOO_LARGE ? POP_BODY_TOO_LARGE : POP_BODY_CORRUPT;
-        return;
+        return true;
     }
     item->is_written = true;
     s->head.bytes += body_bytes + m->properties.len;
     s->head.inflate_rcs[s->written] = m->sys_flag & SYS_COMPRESSED ? rc : 0;
     s->parts[PART_MESSAGES + 2 * s->written] = stored;
     s->parts[PART_MESSAGES + 2 * s->written++ + 1] = buf_str(item->plain);
+    return true;
 }
 
 static void send_written(struct stream *s)
@@ -198,36 +210,92 @@ static void settle(struct stream *s, const struct item *item, bool fails_again)
     }
 }
 
-bool stream_deliver(struct call *call, const struct receipt *source, bool lite,
-                    const struct bridge_result *result)
+/* ---- a whole response ---- */
+
+static void init(struct stream *s, struct call *call, const struct receipt *source, bool lite,
+                 const struct bridge_result *result)
 {
-    struct stream s = {.call = call,
-                       .common = *source,
-                       .is_lite = lite,
-                       .has_failed = call->session->ended || call->cancelled};
-    s.common.handle.pop_time_ms = result->pop_time_ms;
-    s.common.handle.fifo = result->fifo;
-    struct rd left = rd_of(result->messages.p, result->messages.len);
+    *s = (struct stream){.call = call,
+                         .common = *source,
+                         .is_lite = lite,
+                         .left = rd_of(result->messages.p, result->messages.len)};
+    s->common.handle.pop_time_ms = result->pop_time_ms;
+    s->common.handle.fifo = result->fifo;
+}
+
+/* Makes the items. Returns false if examine does. */
+static bool add_items(struct stream *s, int64_t work_bytes)
+{
+    s->has_failed = s->call->session->ended || s->call->cancelled;
     struct message m;
-    while (s.count < POP_MESSAGES_MAX && message_decode(left.p, rd_left(&left), false, &m) == 0) {
-        struct item *item = &s.items[s.count++];
-        struct str stored = rd_str(&left, m.total_size);
+    while (s->count < POP_MESSAGES_MAX && message_decode(s->left.p, rd_left(&s->left), false, &m) == 0) {
+        struct item *item = &s->items[s->count];
+        struct str stored = {(const char *)s->left.p, m.total_size};
+        if (!s->is_full && !s->has_failed && !examine(s, item, &m, stored, &work_bytes))
+            return false;
         item->queue_id = m.queue_id;
         item->offset = m.queue_offset;
-        if (lite)
+        if (s->is_lite)
             item->lite_topic = message_property(m.properties, PROP_LITE_TOPIC);
-        if (!s.is_full && !s.has_failed)
-            examine(&s, item, &m, stored);
+        (void)rd_str(&s->left, m.total_size);
+        s->count++;
     }
-    if (s.written > 0)
-        send_written(&s);
-    const struct consumer *limited = find_limited(call, source->topic);
-    bool fails_again = s.lacks_memory && s.count == 1 && limited && limited->lacked_memory;
-    if (s.examined > 0)
-        adapt_batch_size(&s, source->topic);
-    for (uint32_t i = 0; i < s.count; i++) {
-        settle(&s, &s.items[i], fails_again);
-        buf_unref(s.items[i].plain);
-    }
-    return s.written > 0 && !s.has_failed;
+    return true;
+}
+
+static void release(struct stream *s)
+{
+    inflation_free(s->inflation);
+    for (uint32_t i = 0; i < s->count; i++)
+        buf_unref(s->items[i].plain);
+}
+
+static bool write_and_settle(struct stream *s)
+{
+    if (s->written > 0 && !s->has_failed)
+        send_written(s);
+    const struct consumer *limited = find_limited(s->call, s->common.topic);
+    bool fails_again = s->lacks_memory && s->count == 1 && limited && limited->lacked_memory;
+    if (s->examined > 0 && !s->call->session->ended)
+        adapt_batch_size(s, s->common.topic);
+    for (uint32_t i = 0; i < s->count; i++)
+        settle(s, &s->items[i], fails_again);
+    return s->written > 0 && !s->has_failed;
+}
+
+int stream_deliver(struct call *call, const struct receipt *source, bool lite,
+                   const struct bridge_result *result)
+{
+    struct stream s;
+    init(&s, call, source, lite, result);
+    s.is_small = true;
+    bool is_abandoned = call->session->ended || call->cancelled;
+    int rc = ERR_TOO_LARGE;
+    /* The work also counts what is read, and what is inflated before a body proves corrupt. */
+    if ((is_abandoned || result->messages.len <= STREAM_SMALL_BYTES) &&
+        add_items(&s, (int64_t)3 * STREAM_SMALL_BYTES))
+        rc = write_and_settle(&s) ? 0 : ERR_NOT_FOUND;
+    release(&s);
+    return rc;
+}
+
+struct stream *stream_begin(struct call *call, const struct receipt *source, bool lite,
+                            const struct bridge_result *result)
+{
+    struct stream *s = mem_resize(NULL, 1, sizeof *s);
+    init(s, call, source, lite, result);
+    return s;
+}
+
+bool stream_advance(struct stream *s)
+{
+    return add_items(s, STREAM_STEP_BYTES);
+}
+
+bool stream_end(struct stream *s)
+{
+    bool is_delivered = write_and_settle(s);
+    release(s);
+    free(s);
+    return is_delivered;
 }

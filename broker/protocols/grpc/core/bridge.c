@@ -11,11 +11,13 @@
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/grpc/core/usage.h"
 #include "common/auth/signature.h"
+#include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/pool.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/pop.h"
 #include "common/rpc/lines.h"
+#include "common/runtime/pieces.h"
 
 #define REMOTE_TIMEOUT_MS 2500u /* SDKs give a call 3 s. */
 #define LEADER_WAIT_MS    3000u /* A new leader may keep a request waiting this long. */
@@ -224,6 +226,7 @@ static void deliver(struct bridge *bridge, struct bridge_request *request)
         decode(bridge, request);
     if (request->head && request->on_result)
         request->result = result_of(&bridge->scratch);
+    request->result.memory = request->body ? request->body : request->head;
     settle(bridge, request, request->head ? bridge->scratch.code : request->result.code);
     if (request->is_notice)
         deliver_notice(bridge->gateway, handle->ops->find(handle->listener, handle->id), &bridge->scratch);
@@ -236,15 +239,20 @@ static void deliver(struct bridge *bridge, struct bridge_request *request)
     pool_give(&bridge->records, request, sizeof *request);
 }
 
-/* What the callbacks add to the queue waits for the next turn. */
+/* What the callbacks add to the queue waits for the next turn, and so does what this turn has no time for. */
 static void deliver_ready(struct bridge *bridge)
 {
-    struct request_queue batch = TAILQ_HEAD_INITIALIZER(batch);
-    TAILQ_CONCAT(&batch, &bridge->ready, link);
-    for (struct bridge_request *request = TAILQ_FIRST(&batch), *next; request; request = next) {
-        next = TAILQ_NEXT(request, link);
+    uint64_t until_us = clock_mono_us() + PIECES_TURN_US;
+    const struct bridge_request *last = TAILQ_LAST(&bridge->ready, request_queue);
+    for (bool goes_on = last != NULL; goes_on;) {
+        struct bridge_request *request = TAILQ_FIRST(&bridge->ready);
+        TAILQ_REMOVE(&bridge->ready, request, link);
+        goes_on = request != last;
         deliver(bridge, request);
+        goes_on = goes_on && clock_mono_us() < until_us;
     }
+    if (!TAILQ_EMPTY(&bridge->ready))
+        timer_start(&bridge->turn, 0);
 }
 
 /* ---- requests ---- */

@@ -46,6 +46,7 @@ struct bridge_result {
     uint64_t pop_time_ms, invisible_ms;
     bool fifo;
     struct str messages; /* These are a pop's, as they are stored. */
+    struct buf *memory;  /* The messages lie in it, so a reference keeps them. */
 };
 /* It is called like a bridge_fn. */
 typedef void (*bridge_result_fn)(void *arg, const struct bridge_result *result);
