@@ -6,13 +6,16 @@
  */
 #include "broker/messaging/consume/hold.h"
 
+#include "broker/pipeline/clients/client_id.h"
 #include "broker/pipeline/context/context.h"
+#include "broker/state/base/hash.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
 
-#define TICK_MS 100u
-#define SLOTS   512u
+#define TICK_MS        100u
+#define SLOTS          512u
+#define MEMBER_BUCKETS 4096u
 
 LIST_HEAD(held_list, held);
 
@@ -28,6 +31,7 @@ struct hold {
     struct watches *watches;
     struct held_conn *conns; /* with somebody who waits */
     struct held_list slots[SLOTS];
+    struct held_list members[MEMBER_BUCKETS];
     uint64_t tick;         /* the slot that is emptied next */
     uint64_t leaving;      /* so many are to be woken because this replica leads no longer */
     uint32_t leaving_slot; /* where the search for those goes on */
@@ -77,7 +81,7 @@ static uint64_t tick_now(const struct hold *h)
 static int add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id,
                const struct watch_filter *only)
 {
-    if (h->ending && w->handle.id != 0)
+    if (w->has_left || (h->ending && w->handle.id != 0))
         return ERR_TIMEOUT;
     if (w->handle.id != 0 && !client_handle_is_open(&w->handle))
         return ERR_CLOSED;
@@ -142,6 +146,60 @@ void hold_watch(struct hold *h, struct watch *w, struct str topic, const struct 
 void hold_unwatch(struct hold *h, struct watch *w)
 {
     watches_remove(h->watches, w);
+}
+
+/* ---- members ---- */
+
+/* Never 0. */
+static uint64_t member_key(struct hold_member member)
+{
+    uint64_t group = digest_bytes(DIGEST_SEED, member.group.p, member.group.len);
+    char id[CLIENT_ID_MAX + 1];
+    bool has_id = client_id_shorten(member.client_id, id);
+    return (has_id ? digest_bytes(group, id, strlen(id)) : digest_u64(group, member.connection)) | 1;
+}
+
+static struct held_list *bucket_of(struct hold *h, uint64_t key)
+{
+    return &h->members[(key >> 32) % MEMBER_BUCKETS];
+}
+
+void hold_note_member(struct hold *h, struct held *w, struct hold_member member)
+{
+    w->member = member_key(member);
+    LIST_INSERT_HEAD(bucket_of(h, w->member), w, of_member);
+}
+
+void hold_forget_member(struct held *w)
+{
+    if (w->member != 0)
+        LIST_REMOVE(w, of_member);
+    w->member = 0;
+}
+
+static void end_waits_of(struct hold *h, uint64_t key)
+{
+    struct held_list own = LIST_HEAD_INITIALIZER(own); /* A wake may free any other waiter. */
+    for (struct held *w = LIST_FIRST(bucket_of(h, key)), *next; w; w = next) {
+        next = LIST_NEXT(w, of_member);
+        if (w->member != key)
+            continue;
+        LIST_REMOVE(w, of_member);
+        LIST_INSERT_HEAD(&own, w, of_member);
+    }
+    for (struct held *w; (w = LIST_FIRST(&own));) {
+        hold_forget_member(w);
+        w->has_left = true;
+        if (watch_is_added(&w->watch))
+            wake(h, w, HOLD_TIME_IS_UP);
+    }
+}
+
+void hold_on_leave(struct hold *h, struct hold_member member)
+{
+    end_waits_of(h, member_key(member));
+    member.client_id = STR("");
+    end_waits_of(h, member_key(member));
 }
 
 /* ---- waking ---- */
@@ -272,6 +330,10 @@ void hold_free(struct hold *h)
     for (uint32_t i = 0; i < SLOTS; i++) {
         while (!LIST_EMPTY(&h->slots[i]))
             wake(h, LIST_FIRST(&h->slots[i]), HOLD_TIME_IS_UP);
+    }
+    for (uint32_t i = 0; i < MEMBER_BUCKETS; i++) {
+        while (!LIST_EMPTY(&h->members[i]))
+            hold_forget_member(LIST_FIRST(&h->members[i]));
     }
     watches_alert_all(h->watches);
     while (wake_for_news(h))

@@ -33,11 +33,19 @@ struct held {
     /* hold_add_filtered begins it at the queue's end. Before a wake it is moved over the messages that
      * the filter is known to drop. */
     uint64_t unmatched_to;
+    bool has_left; /* See hold_on_leave. */
     /* private */
     struct watch watch;
     uint32_t queue_id, watch_bytes;
-    LIST_ENTRY(held) of_conn, of_time;
+    uint64_t member; /* 0: none */
+    LIST_ENTRY(held) of_conn, of_time, of_member;
     struct held_conn *conn;
+};
+
+/* A consumer. It is known by its client id, or by its connection (pending_client) while that is empty. */
+struct hold_member {
+    struct str group, client_id;
+    uint64_t connection;
 };
 
 struct hold *hold_new(struct loop *loop, struct pieces *pieces);
@@ -45,7 +53,7 @@ struct hold *hold_new(struct loop *loop, struct pieces *pieces);
 void hold_free(struct hold *h);
 
 /* ERR_BUSY: too many wait. ERR_CLOSED: the client's connection has closed meanwhile. ERR_TIMEOUT: this process ends,
- * and it is a client of its own. Those of other replicas wait for the next leader. */
+ * and it is a client of its own (those of other replicas wait for the next leader); or the waiter has left. */
 int hold_add(struct hold *h, struct held *w, struct str topic, uint32_t queue_id) MUSTCHECK;
 /* The same for a waiter at `end`, the queue's end, that wants only some messages. */
 int hold_add_filtered(struct hold *h, struct held *w, const struct watch_filter *only, uint32_t queue_id,
@@ -63,6 +71,13 @@ void hold_unwatch(struct hold *h, struct watch *w);
 void hold_on_arrival(struct hold *h, struct str topic, uint32_t queue_id);
 /* Once per turn in which entries were applied: wake those who wait for them. */
 void hold_run(struct hold *h);
+/* Notes whose request this is, until hold_forget_member. It need not be held. */
+void hold_note_member(struct hold *h, struct held *w, struct hold_member member);
+/* It must be called before such a waiter is freed, and may be after hold_free. */
+void hold_forget_member(struct held *w);
+/* The member has unregistered. Its requests get `has_left`, so that their time is up. That does no harm to another
+ * process with the same id, which asks again. */
+void hold_on_leave(struct hold *h, struct hold_member member);
 /* This replica leads no longer: wake everybody. */
 void hold_on_not_serving(struct hold *h);
 /* This process ends: tell everybody that the time is up. */

@@ -53,6 +53,7 @@ static void run(struct pop *p);
 
 static void pop_free(struct pop *p)
 {
+    hold_forget_member(&p->held);
     free(p->round);
     free(p);
 }
@@ -354,6 +355,11 @@ static void run(struct pop *p)
         end(p);
         return;
     }
+    if (p->held.has_left) {
+        respond(p, POP_NOTHING, NULL);
+        end(p);
+        return;
+    }
     p->topic_uid = b.topic->uid;
     struct reader *reader = readers_get(p->lite->readers, &b, str_of(p->client));
     if (!reader) {
@@ -421,5 +427,6 @@ void lite_pop_start(struct lite *lite, struct request *req, const struct pop_req
         .until_ms = poll_ms > 0 ? p->request->began_us / 1000 + MIN((uint64_t)poll_ms, HOLD_LONGEST_MS) : 0,
         .handle = p->request->handle,
         .bytes = sizeof *p + req->frame.len};
+    hold_note_member(lite->hold, &p->held, (struct hold_member){str_of(p->group), str_of(p->client), 0});
     run(p);
 }

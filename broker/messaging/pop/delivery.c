@@ -112,6 +112,11 @@ static void deliver(const struct round *r)
         dispatcher_end(pop);
         return;
     }
+    if (pop->held.has_left) {
+        release(r);
+        dispatcher_answer(pop, (struct pop_result){.status = POP_NOTHING});
+        return;
+    }
     struct buf *body = join_messages(r);
     if (pop->kind == POP_TAKE)
         record(r, body);

@@ -265,6 +265,7 @@ static void free_pop(struct pop *pop)
         pop->home->users--;
     d->pops->count--;
     d->pops->bytes -= pop->held.bytes;
+    hold_forget_member(&pop->held);
     filter_free(pop->filter);
     free(pop);
 }

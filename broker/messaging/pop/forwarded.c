@@ -1,9 +1,11 @@
 /*
- * forwarded.c - a follower gives back the messages of a forwarded pop whose client has gone.
+ * forwarded.c - ends the pops of a client that has gone, also those that a follower has forwarded.
  *
- * The leader does not see that client's connection, and keeps its pop waiting. If a request here is lost, its message
- * comes again after the invisible time.
+ * The leader does not see the connections of a follower's clients. So the follower tells it who has unregistered, and
+ * gives back the messages of a pop whose connection has closed. If such a request is lost, its message comes again
+ * after the invisible time.
  */
+#include "broker/messaging/pop/dispatcher.h"
 #include "broker/messaging/pop/wire.h"
 #include "broker/pipeline/request/gate.h"
 #include "common/protocol/codes.h"
@@ -12,20 +14,19 @@
 
 #define LEADER_WAIT_MS 3000u /* It limits how long the leader may take for one request. */
 
-/* Returns false if the leader cannot be reached. */
-static bool tell_leader(const struct pending *p, const struct remoting_out *out)
+/* It stands for consumerGroup in an UNREGISTER_CLIENT that ends only pops. The member may have other connections. */
+#define FIELD_POP_GROUP "popGroup"
+
+/* Sends a request in the name of the client that `relay` describes. Returns false if the leader cannot be reached. */
+static bool tell_leader(const struct front *f, struct dl_relay relay, const struct remoting_out *out)
 {
-    const struct front *f = p->context;
     const struct gate_role *role = gate_role(f->gate);
     struct buf *frame;
     if (role->leader == DL_NOBODY || role->leader == f->self || remoting_encode(out, NULL, 0, &frame) != 0)
         return false;
-    struct dl_relay relay = {.term = role->term,
-                             .client = p->client,
-                             .user = p->identity.user,
-                             .connection = p->handle.id,
-                             .left_ms = LEADER_WAIT_MS,
-                             .frame = buf_str(frame)};
+    relay.term = role->term;
+    relay.left_ms = LEADER_WAIT_MS;
+    relay.frame = buf_str(frame);
     int rc = f->transport->relay(f->transport->impl, role->leader, &relay, 2 * LEADER_WAIT_MS,
                                  dl_ignore_answer, NULL);
     buf_unref(frame);
@@ -50,7 +51,32 @@ static bool give_back(const struct pending *p, const struct remoting_cmd *reques
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, ack_request_code(&release), 0, false);
     ack_put_fields(&release, &out);
-    return tell_leader(p, &out);
+    return tell_leader(
+        f, (struct dl_relay){.client = p->client, .user = p->identity.user, .connection = p->handle.id},
+        &out);
+}
+
+void pops_on_unregister(struct pops *pops, const struct request *req)
+{
+    struct str group = remoting_str(req->cmd, "consumerGroup"),
+               client_id = remoting_str(req->cmd, "clientID");
+    /* Access control knows only consumerGroup, so the other field counts only from a replica. */
+    if (req->origin && group.len == 0)
+        group = remoting_str(req->cmd, FIELD_POP_GROUP);
+    if (pops->f->stopped || !group_name_ok(group))
+        return;
+    hold_on_leave(pops->hold, (struct hold_member){group, client_id,
+                                                   pending_client(&(struct pending){.client = req->client})});
+    if (req->origin)
+        return;
+    struct remoting_out out;
+    remoting_request(&out, REMOTING_JSON, UNREGISTER_CLIENT, 0, false);
+    remoting_put_str(&out, "clientID", client_id);
+    remoting_put_str(&out, FIELD_POP_GROUP, group);
+    (void)tell_leader(
+        pops->f,
+        (struct dl_relay){.client = req->client, .user = req->identity.user, .connection = req->handle.id},
+        &out);
 }
 
 void pops_on_response_dropped(struct pending *p, struct str frame)

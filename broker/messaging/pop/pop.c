@@ -229,6 +229,8 @@ static void serve_pop(struct pop *pop)
     } else if ((client->id != 0 && !client_handle_is_open(client)) || !is_still_allowed(pop) ||
                !admission_allows_still(f->admission, pop->request)) {
         dispatcher_end(pop);
+    } else if (pop->held.has_left) {
+        dispatcher_answer(pop, (struct pop_result){.status = POP_NOTHING});
     } else if (pop->kind != POP_NOTIFY) {
         start_round(pop);
     } else if (has_work(pop, pop_progress_time(f))) {
@@ -359,9 +361,12 @@ static struct pop *pop_new(struct pops *pops, const struct request *req, const s
         .leaves_order_open = request->kind == POP_TAKE && request->order == POP_ORDER_OF_GROUP,
         .from_first = request->from_first};
     follow_topic_order(pop);
-    if (request->kind == POP_TAKE)
-        pop->filter_id = group_filters_note(d->filters, filter, request->expression,
-                                            client_of(pop->request, request), false);
+    if (request->kind == POP_TAKE) {
+        struct str client_id = client_of(pop->request, request);
+        pop->filter_id = group_filters_note(d->filters, filter, request->expression, client_id, false);
+        hold_note_member(pops->hold, &pop->held,
+                         (struct hold_member){d->group, client_id, pending_client(pop->request)});
+    }
     d->users++;
     pops->count++;
     pops->bytes += pop->held.bytes;

@@ -96,6 +96,9 @@ struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *
 void pops_stop(struct pops *pops);
 /* Call it after the proposals and the hold have been freed. */
 void pops_free(struct pops *pops);
+/* Ends the pops, also of lite topics, of the consumer that unregisters with this request. It would drop their messages,
+ * which would then wait for their invisible time. A follower passes that on to its leader. */
+void pops_on_unregister(struct pops *pops, const struct request *req);
 /* The leader's response to a request that this follower has forwarded will not reach its client. If it was a pop, also
  * of lite topics, its messages become visible at once, and the attempt does not count. */
 void pops_on_response_dropped(struct pending *p, struct str frame);

@@ -295,6 +295,7 @@ void handle_unregister(struct request *req)
     member_copies_on_leave(handlers->member_copies, remoting_str(req->cmd, "consumerGroup"), client_id);
     clients_leave(handlers->f->clients, CLIENT_CONSUMER, remoting_str(req->cmd, "consumerGroup"), client_id,
                   req->handle.id);
+    pops_on_unregister(handlers->pops, req);
     reply_ok(&req->reply);
 }
 
