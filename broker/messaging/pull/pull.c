@@ -19,6 +19,7 @@
 #include "broker/messaging/stats/recent.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/clients/subscription_query.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/state/archive/source.h"
@@ -354,6 +355,14 @@ static void on_harvested(void *arg, const struct crop *crop)
         load_rows(p, p->queue_id, crop->next);
 }
 
+/* A consumer has one pull in flight for each queue, so one that is behind gains from larger ones. */
+static uint32_t count_to_read(const struct pull *p, uint64_t until)
+{
+    bool grows = p->may_grow && until - (uint64_t)p->offset > p->count_max &&
+                 subscription_query_takes_large_pulls(p->pulling->subscription_queries, p->request, p->group);
+    return grows ? MIN(JAVA_LARGE_PULL_COUNT, (uint32_t)p->f->settings->pull_count_max) : p->count_max;
+}
+
 static void harvest(struct pull *p, struct bounds b, uint64_t until)
 {
     p->bounds = b;
@@ -364,7 +373,7 @@ static void harvest(struct pull *p, struct bounds b, uint64_t until)
                                   .queue_id = p->queue_id,
                                   .from = (uint64_t)p->offset,
                                   .end = until,
-                                  .count_max = p->count_max,
+                                  .count_max = count_to_read(p, until),
                                   .handle = p->held.handle,
                                   .client = pending_client(p->request),
                                   .pull_bytes = p->held.bytes,
@@ -534,6 +543,7 @@ void pull_serve(const struct pulling *pulling, const struct request *req, const 
     p->queue_id = (uint32_t)o->queue_id;
     p->count_max = MIN(count_max, HARVEST_ROWS_MAX);
     p->may_wait = wait_ms > 0;
+    p->may_grow = o->may_grow;
     p->may_lack_offset = o->may_lack_offset;
     p->placed = !sub->shared;
     p->is_shared = p->skips_acknowledged = sub->shared;

@@ -82,6 +82,7 @@ struct pull_order {
     bool rebalances;  /* The consumer rebalances with its group, although it is no push consumer. */
     /* The group that has forwarded the pull knows that its members share the queues. */
     bool is_shared_elsewhere;
+    bool may_grow; /* It asks as Java's push consumer does by default, and may get more than count_max. */
     bool compares_tags; /* The client compares tags again, so it may be given unfiltered messages. */
     /* The consumer has not learned the group's offset, and may have guessed where to start. */
     bool lacks_offset;

@@ -32,6 +32,7 @@ struct pull {
     bool may_wait, was_woken, may_lack_offset, commits, is_browsing;
     enum pull_status rewind_status; /* See rewind.h for these four. */
     bool obeys, can_seek, prefetches;
+    bool may_grow;           /* See pull_order. */
     bool lacks_filter;       /* See pull_subscription.is_unknown. */
     bool skips_acknowledged; /* See harvest.h. */
     bool is_shared;          /* The members of its group share their offsets. */

@@ -356,11 +356,11 @@ struct client_group *clients_resume_heartbeat(struct clients *c, struct str grou
     return &g->g;
 }
 
-struct client_retry_limit *clients_retry_limit(struct clients *c, struct str group, struct str client_id)
+struct client_settings *clients_settings(struct clients *c, struct str group, struct str client_id)
 {
     struct online_group *g = group_find(c, CLIENT_CONSUMER, group);
     struct member *m = g ? member_find(g, client_id) : NULL;
-    return m ? &m->c.retry_limit : NULL;
+    return m ? &m->c.settings : NULL;
 }
 
 void clients_set_model(struct client_group *g, const struct client_model *model)

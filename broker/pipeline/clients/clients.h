@@ -50,12 +50,14 @@ struct client {
     /* What this one consumer subscribes to. */
     char *wishes;           /* a JSON object of topics and expressions; NULL: not known, or too long */
     uint32_t wishes_digest; /* equal for equal subscriptions; 0: not known */
-    struct client_retry_limit {
-        bool is_set; /* A Java consumer has told of a maxReconsumeTimes of its own. */
-        int32_t times;
+    /* What a Java consumer has told of its settings; see subscription_query.h. */
+    struct client_settings {
+        bool has_retry_limit; /* It has a maxReconsumeTimes of its own. */
+        bool takes_large_pulls;
+        int32_t retry_limit;
         uint64_t handle_id; /* It has answered over this connection. It is 0 after no answer. */
         uint64_t asked_ms;  /* The loop time at which the last question ended, or 0. */
-    } retry_limit;
+    } settings;
 };
 
 /* How the members of a consumer group consume; names as in ConsumerData. */
@@ -152,7 +154,7 @@ struct client_group *clients_join(struct clients *c, enum client_kind kind, stru
 struct client_group *clients_resume_heartbeat(struct clients *c, struct str group, struct str client_id,
                                               uint64_t handle_id);
 /* Returns the record in which a consumer's answer is kept, lent, or NULL if the consumer has left the group. */
-struct client_retry_limit *clients_retry_limit(struct clients *c, struct str group, struct str client_id);
+struct client_settings *clients_settings(struct clients *c, struct str group, struct str client_id);
 void clients_set_model(struct client_group *g, const struct client_model *model);
 /* One of the topics the heartbeat names. An expression that is older than its connection's changes nothing.
  * Returns false if the expression is over its limit, or there is no room for it. */

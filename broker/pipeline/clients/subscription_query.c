@@ -49,36 +49,58 @@ static void register_subscriptions(const struct query *q, const struct json *lis
     clients_settle(clients);
 }
 
-/* Returns the consumer's maxReconsumeTimes, or -1. */
-static int32_t read_response(const struct query *q, struct str body)
+/* With an interval or a lower threshold, the consumer would get ahead of the pace that its owner has set. With batches,
+ * its listener would get larger ones. A setting that is not told counts as such. */
+static bool takes_large_pulls(const struct json *properties)
+{
+    static const struct {
+        const char *name;
+        int64_t min, max;
+    } defaults[] = {{"pullInterval", 0, 0},
+                    {"consumeMessageBatchMaxSize", 1, 1},
+                    {"pullThresholdForQueue", 1000, INT32_MAX},
+                    {"pullThresholdForTopic", -1, -1}};
+    for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++) {
+        int64_t value;
+        if (!str_to_i64(json_get_str(properties, defaults[i].name), &value) || value < defaults[i].min ||
+            value > defaults[i].max)
+            return false;
+    }
+    return true;
+}
+
+static void read_response(const struct query *q, struct str body, struct client_settings *told)
 {
     struct json_doc *doc;
     struct err err;
     if (json_parse(body, RESPONSE_NODES_MAX, &doc, &err) != 0)
-        return -1;
+        return;
     const struct json *list = json_get(json_root(doc), "subscriptionSet");
-    if (list && list->first)
+    if (list && list->first && q->count > 0)
         register_subscriptions(q, list);
+    const struct json *properties = json_get(json_root(doc), "properties");
     int64_t limit;
-    if (!str_to_i64(json_get_str(json_get(json_root(doc), "properties"), "maxReconsumeTimes"), &limit))
-        limit = -1;
+    told->has_retry_limit = str_to_i64(json_get_str(properties, "maxReconsumeTimes"), &limit) && limit >= 0;
+    told->retry_limit = told->has_retry_limit ? (int32_t)MIN(limit, INT32_MAX) : 0;
+    told->takes_large_pulls = takes_large_pulls(properties);
     json_free(doc);
-    return (int32_t)MIN(MAX(limit, -1), INT32_MAX);
 }
 
 /* `response` is NULL if none has come. */
 static void finish(const struct query *q, const struct remoting_cmd *response)
 {
     const struct front *f = q->all->f;
-    int32_t times = response && response->code == RC_SUCCESS ? read_response(q, response->body) : -1;
-    struct client_retry_limit *limit =
-        clients_retry_limit(f->clients, str_of(q->key.group), str_of(q->client_id));
-    if (!limit)
+    struct client_settings told = {.handle_id = q->key.handle_id};
+    if (response && response->code == RC_SUCCESS)
+        read_response(q, response->body, &told);
+    struct client_settings *settings =
+        clients_settings(f->clients, str_of(q->key.group), str_of(q->client_id));
+    if (!settings)
         return;
     if (response)
-        *limit =
-            (struct client_retry_limit){.is_set = times >= 0, .times = times, .handle_id = q->key.handle_id};
-    limit->asked_ms = loop_now_ms(f->loop);
+        *settings = told;
+    settings->takes_large_pulls = told.takes_large_pulls;
+    settings->asked_ms = loop_now_ms(f->loop);
 }
 
 static void on_response(const struct front *f, void *ctx, int err, const struct remoting_cmd *response)
@@ -104,19 +126,28 @@ static void ask(struct query *q)
     push_call(q->all->pushes, &q->handle, &out, STR(""), SUBSCRIPTION_QUERY_TIMEOUT_MS, on_response, q);
 }
 
-bool subscription_query_start(struct subscription_queries *all, const struct request *pull,
-                              const struct client_group *g)
+/* Processes can share a client id, so the request's own connection is preferred. */
+static struct client_handle handle_for(const struct subscription_queries *all, const struct pending *p,
+                                       const struct client_group *g, const struct client *member)
 {
-    struct pending *p = pull->kept;
+    bool is_direct = clients_has_link(all->f->clients, str_of(g->name), str_of(member->id), p->handle.id);
+    return is_direct ? p->handle : member->handle;
+}
+
+/* Returns the member that has sent the request if it is a Java consumer with remoting, or NULL. */
+static const struct client *java_sender(const struct subscription_queries *all, const struct pending *p,
+                                        const struct client_group *g)
+{
     char sender[CLIENT_ID_MAX + 1];
     clients_name(all->f->clients, p, sender);
     const struct client *member = clients_member(g, str_of(sender));
-    if (!member || member->language != LANG_JAVA || member->grpc || p->subscription_queried ||
-        all->waiting == WAITING_MAX)
-        return false;
-    /* Processes can share a client id, so the pull's own connection is preferred. */
-    bool is_direct = clients_has_link(all->f->clients, str_of(g->name), str_of(sender), p->handle.id);
-    struct client_handle handle = is_direct ? p->handle : member->handle;
+    return member && member->language == LANG_JAVA && !member->grpc ? member : NULL;
+}
+
+/* Asks the member, unless that is under way. `waiting`, which may be NULL, starts over afterwards. */
+static void query(struct subscription_queries *all, const struct client_group *g, const struct client *member,
+                  struct client_handle handle, struct pending *waiting)
+{
     struct query_key key;
     memset(&key, 0, sizeof key);
     key.handle_id = handle.id;
@@ -132,13 +163,42 @@ bool subscription_query_start(struct subscription_queries *all, const struct req
         memcpy(q->client_id, member->id, sizeof q->client_id);
         HASH_ADD(hh, all->queries, key, sizeof key, q);
     }
-    p->subscription_queried = true;
-    q->waiting = mem_grow(q->waiting, q->count, &q->cap, sizeof q->waiting[0]);
-    q->waiting[q->count++] = gate_keep(pull);
-    all->waiting++;
+    if (waiting) {
+        q->waiting = mem_grow(q->waiting, q->count, &q->cap, sizeof q->waiting[0]);
+        q->waiting[q->count++] = waiting;
+        all->waiting++;
+    }
     if (is_new)
         ask(q);
+}
+
+bool subscription_query_start(struct subscription_queries *all, const struct request *pull,
+                              const struct client_group *g)
+{
+    struct pending *p = pull->kept;
+    const struct client *member = java_sender(all, p, g);
+    if (!member || p->subscription_queried || all->waiting == WAITING_MAX)
+        return false;
+    p->subscription_queried = true;
+    query(all, g, member, handle_for(all, p, g, member), gate_keep(pull));
     return true;
+}
+
+bool subscription_query_takes_large_pulls(struct subscription_queries *all, const struct pending *pull,
+                                          struct str group)
+{
+    const struct client_group *g = clients_group(all->f->clients, CLIENT_CONSUMER, group);
+    const struct client *member = g ? java_sender(all, pull, g) : NULL;
+    if (!member || strcmp(g->model.consume_type, "CONSUME_PASSIVELY") != 0)
+        return false;
+    struct client_handle handle = handle_for(all, pull, g, member);
+    const struct client_settings *told = &member->settings;
+    uint64_t age_ms = told->asked_ms > 0 ? loop_now_ms(all->f->loop) - told->asked_ms : UINT64_MAX;
+    bool takes =
+        told->takes_large_pulls && told->handle_id == handle.id && age_ms < SUBSCRIPTION_QUERY_VALID_MS;
+    if (age_ms >= SUBSCRIPTION_QUERY_VALID_MS / 2)
+        query(all, g, member, handle, NULL);
+    return takes;
 }
 
 bool subscription_query_retry_limit(struct subscription_queries *all, const struct request *pop,
@@ -152,11 +212,11 @@ bool subscription_query_retry_limit(struct subscription_queries *all, const stru
     char sender[CLIENT_ID_MAX + 1];
     clients_name(all->f->clients, pop->kept, sender);
     const struct client *member = clients_member(g, str_of(sender));
-    const struct client_retry_limit *limit = member ? &member->retry_limit : NULL;
+    const struct client_settings *limit = member ? &member->settings : NULL;
     /* A new connection may belong to a new process with the same id. */
     if (limit && limit->handle_id != 0 && limit->handle_id == member->handle.id) {
-        if (limit->is_set)
-            *times = limit->times;
+        if (limit->has_retry_limit)
+            *times = limit->retry_limit;
         return true;
     }
     *times = UNKNOWN_RETRY_LIMIT;

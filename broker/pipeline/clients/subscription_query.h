@@ -5,7 +5,8 @@
  * another is under way. The next one comes 30 s later. The broker cannot tell whether the filter has changed too, so it
  * sends request 307, whose response lists the subscriptions, and takes these like a heartbeat's.
  *
- * That response also has the consumer's maxReconsumeTimes, which a pop must know and does not name. Loop thread.
+ * That response also has the consumer's maxReconsumeTimes, which a pop must know and does not name, and the settings
+ * that show whether larger pulls would do it harm. Loop thread.
  */
 #ifndef BROKER_CLIENTS_SUBSCRIPTION_QUERY_H
 #define BROKER_CLIENTS_SUBSCRIPTION_QUERY_H
@@ -17,6 +18,10 @@ struct pushes;
 
 /* A pull waits this long for the consumer's response. */
 #define SUBSCRIPTION_QUERY_TIMEOUT_MS 1000u
+/* An application can change its settings at any time, so they count for so long. They are renewed after half of it. */
+#define SUBSCRIPTION_QUERY_VALID_MS 20000u
+#define JAVA_DEFAULT_PULL_COUNT     32u  /* This is the default of pullBatchSize. */
+#define JAVA_LARGE_PULL_COUNT       256u /* So many messages go to a consumer that takes large pulls. */
 
 struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes);
 
@@ -29,6 +34,10 @@ bool subscription_query_start(struct subscription_queries *all, const struct req
  * Returns false if the pop was taken over to ask for that; it then starts over like a pull. */
 bool subscription_query_retry_limit(struct subscription_queries *all, const struct request *pop,
                                     struct str group, int32_t *times);
+/* Returns true if the sender of this pull is a Java push consumer that has lately told settings with which it neither
+ * paces itself nor has batches. It is asked if need be, but the pull does not wait for that. */
+bool subscription_query_takes_large_pulls(struct subscription_queries *all, const struct pending *pull,
+                                          struct str group);
 
 extern const struct module subscription_queries_module;
 

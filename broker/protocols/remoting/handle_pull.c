@@ -2,6 +2,7 @@
 #include "broker/cluster/static/static.h"
 #include "broker/messaging/pull/pull.h"
 #include "broker/pipeline/clients/clients.h"
+#include "broker/pipeline/clients/subscription_query.h"
 #include "broker/pipeline/config/settings.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/protocols/remoting/pull_response.h"
@@ -131,5 +132,7 @@ void handle_pull(struct request *req)
     o.rebalances = sys_flag & PULL_LITE;
     /* Of the other clients, Go's up to 2.1.1 do not compare tags, and all say TAG also when they mean SQL92. */
     o.compares_tags = cmd->language == LANG_JAVA && !(sys_flag & PULL_CLASS_FILTER);
+    o.may_grow = cmd->language == LANG_JAVA && o.count_max == JAVA_DEFAULT_PULL_COUNT &&
+                 (sys_flag & ~PULL_COMMIT_OFFSET) == PULL_SUSPEND;
     queue_ops_of(req, o.topic, remoting_str(cmd, FIELD_LITE_TOPIC))->pull(req, &o);
 }
