@@ -50,6 +50,7 @@ struct grpc_server {
     void *user;
     struct listener *listener;
     struct grpc_call *proxies; /* They are found by their ids. */
+    uint64_t queued_bytes;     /* It is the sum of its calls. */
 
     /* Network threads use the rest. Each of their connections has a reference, and so has the program. */
     bool (*is_stream)(struct str path);

@@ -44,7 +44,13 @@ void grpc_call_set_queued_bytes(struct grpc_call *call, size_t bytes)
         return;
     call->queued_bytes = bytes;
     call->connection->queued_bytes += change;
+    call->connection->server->queued_bytes += change;
     atomic_fetch_add_explicit(&call->connection->server->held_bytes, change, memory_order_relaxed);
+}
+
+uint64_t grpc_call_all_queued_bytes(const struct grpc_call *call)
+{
+    return call->connection->server->queued_bytes;
 }
 
 /* conn_waiting_bytes already includes queued_bytes. */

@@ -142,5 +142,7 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_status status, const cha
 void grpc_call_respond(struct grpc_call *call, const void *message, size_t len);
 /* Returns how many bytes of this call wait for the client's flow-control window. */
 size_t grpc_call_backlog(const struct grpc_call *call);
+/* Returns how many bytes all calls of its server have sent that their network threads have yet to take. */
+uint64_t grpc_call_all_queued_bytes(const struct grpc_call *call);
 
 #endif

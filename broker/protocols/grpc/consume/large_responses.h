@@ -1,7 +1,7 @@
 /*
  * large_responses.h - writes the responses that are too much work for one step of the loop.
  *
- * They are written in pieces (common/runtime/pieces.h), and topics take turns. Only one is under way at a time, which
+ * They are inflated in pieces (common/runtime/pieces.h), and topics take turns. Only one is under way at a time, which
  * limits the memory of unfinished bodies, and lets the other readers of its messages find them inflated. The stored
  * bytes of those that wait count against readsMaxBytes. Loop thread.
  */
@@ -10,11 +10,14 @@
 
 #include "broker/protocols/grpc/consume/stream.h"
 
+#define LARGE_RESPONSES_QUEUED_MAX \
+    (4u << 20) /* While network threads have so much to encode, the next one waits. */
+
 struct large_responses *large_responses_new(const struct front *f);
 /* None may be left. */
 void large_responses_free(struct large_responses *all);
 
-/* Calls `done` once, from within or later, with the result of stream_end. The call and `source` must live so long. */
+/* Calls `done` once, in a later turn, with the result of stream_end. The call and `source` must live so long. */
 void large_responses_add(struct large_responses *all, struct call *call, const struct receipt *source,
                          bool is_lite, const struct bridge_result *result,
                          void (*done)(struct call *call, bool is_delivered));

@@ -115,6 +115,11 @@ bool call_write_parts(struct call *call, grpc_encode_fn encode, const struct str
     return call->stream && grpc_call_is_open(call->stream);
 }
 
+uint64_t call_all_queued_bytes(const struct call *call)
+{
+    return call->stream ? grpc_call_all_queued_bytes(call->stream) : 0;
+}
+
 void call_end(struct call *call)
 {
     if (call->stream) {

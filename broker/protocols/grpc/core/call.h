@@ -47,6 +47,8 @@ bool call_write(struct call *call, const ProtobufCMessage *response);
 /* The same for the messages that `encode` makes, perhaps on another thread; see grpc_call_send_parts. */
 bool call_write_parts(struct call *call, grpc_encode_fn encode, const struct str *parts, size_t count,
                       size_t bytes);
+/* Returns grpc_call_all_queued_bytes, or 0 if the client has gone. */
+uint64_t call_all_queued_bytes(const struct call *call);
 /* Ends the response with gRPC status 0 now, and marks the call as cancelled without on_cancel. It is still to be
  * finished. A handler that must respond before its bridge request is answered uses this. */
 void call_end(struct call *call);

@@ -228,6 +228,13 @@ bool grpc_call_is_open(const struct grpc_call *call)
     return call->is_open;
 }
 
+static uint64_t queued_for_threads; /* The test sets it. */
+
+uint64_t grpc_call_all_queued_bytes(const struct grpc_call *)
+{
+    return queued_for_threads;
+}
+
 size_t grpc_call_backlog(const struct grpc_call *call)
 {
     return call->backlog;

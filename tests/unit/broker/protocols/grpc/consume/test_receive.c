@@ -1,5 +1,6 @@
 /* test_receive.c - the pops of a ReceiveMessage call, their timing, and what becomes of each popped message. */
 #define RIG_MODULES MODULE_client_handlers, MODULE_admin_handlers
+#include "broker/protocols/grpc/consume/large_responses.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
@@ -421,6 +422,54 @@ START_TEST(test_a_response_without_memory_is_given_back_until_one_message_fails_
 }
 END_TEST
 
+/* Answers a receive with a message that is too large for one step, while the network threads have too much to do. */
+static struct grpc_call *begin_large(const char *topic, bool is_compressed)
+{
+    Mq__ReceiveMessageRequest *request = receive_request();
+    request->message_queue->topic = named(topic);
+    struct grpc_call *call = receive(request);
+    struct message message = (is_compressed ? compressed : plain)(STREAM_SMALL_BYTES + 1);
+    queued_for_threads = LARGE_RESPONSES_QUEUED_MAX;
+    answer_pop(next_pop(), &message, 1);
+    ck_assert_uint_eq(call->count, 0);
+    return call;
+}
+
+START_TEST(test_a_turn_writes_one_large_response_and_topics_take_turns)
+{
+    struct grpc_call *calls[5];
+    for (size_t i = 0; i < COUNT(calls); i++)
+        calls[i] = begin_large(i < 4 ? "T" : "other", _i);
+    ck_assert_uint_gt(rig.f.counters->cold_read_bytes, 0);
+    queued_for_threads--;
+    skip_time(1);
+    static const size_t order[] = {0, 1, 4, 2, 3};
+    for (size_t i = 0; i < COUNT(order); i++) {
+        rig_until(calls[order[i]]->count > 0);
+        for (size_t later = i + 1; later < COUNT(order); later++)
+            ck_assert_uint_eq(calls[order[later]]->count, 0);
+        ck_assert_uint_eq(part(calls[order[i]], 1)->message->body.len, STREAM_SMALL_BYTES + 1);
+    }
+    ck_assert_uint_eq(rig.f.counters->cold_read_bytes, 0);
+}
+END_TEST
+
+START_TEST(test_a_large_response_does_not_wait_for_ever_or_outlive_its_call)
+{
+    struct grpc_call *call = begin_large("T", true);
+    if (_i == 1)
+        cancel(call);
+    if (_i == 2)
+        messaging_drain(messaging);
+    pass_time(2 * STEP_MS);
+    if (_i == 0)
+        ck_assert_uint_eq(part(call, 1)->message->body.len, STREAM_SMALL_BYTES + 1);
+    else
+        expect_given_back("5", FIELD_SUSPEND, NULL);
+    ck_assert_uint_eq(rig.f.counters->cold_read_bytes, 0);
+}
+END_TEST
+
 START_TEST(test_a_full_pop_is_delivered_whole_and_nothing_beyond_it)
 {
     struct message messages[POP_MESSAGES_MAX + 1];
@@ -471,6 +520,8 @@ int main(void)
     tcase_add_test(tc, test_a_response_ends_at_its_budget_and_later_pops_shrink_and_grow_again);
     tcase_add_test(tc, test_a_message_that_no_response_can_carry_becomes_a_dead_letter);
     tcase_add_loop_test(tc, test_a_response_without_memory_is_given_back_until_one_message_fails_twice, 0, 2);
+    tcase_add_loop_test(tc, test_a_turn_writes_one_large_response_and_topics_take_turns, 0, 2);
+    tcase_add_loop_test(tc, test_a_large_response_does_not_wait_for_ever_or_outlive_its_call, 0, 3);
     tcase_add_test(tc, test_a_full_pop_is_delivered_whole_and_nothing_beyond_it);
     tcase_add_loop_test(tc, test_the_digest_is_a_crc_only_where_the_sdk_writes_it_alike, 0, 5);
     return run_suite(suite);
