@@ -150,10 +150,15 @@ void hold_unwatch(struct hold *h, struct watch *w)
 
 /* ---- members ---- */
 
-/* Never 0. */
+/* Keys are never 0. */
+static uint64_t group_key(struct str group)
+{
+    return digest_bytes(DIGEST_SEED, group.p, group.len) | 1;
+}
+
 static uint64_t member_key(struct hold_member member)
 {
-    uint64_t group = digest_bytes(DIGEST_SEED, member.group.p, member.group.len);
+    uint64_t group = group_key(member.group);
     char id[CLIENT_ID_MAX + 1];
     bool has_id = client_id_shorten(member.client_id, id);
     return (has_id ? digest_bytes(group, id, strlen(id)) : digest_u64(group, member.connection)) | 1;
@@ -168,6 +173,21 @@ void hold_note_member(struct hold *h, struct held *w, struct hold_member member)
 {
     w->member = member_key(member);
     LIST_INSERT_HEAD(bucket_of(h, w->member), w, of_member);
+}
+
+void hold_note_subscriber(struct hold *h, struct held *w, struct str group)
+{
+    w->member = group_key(group);
+    LIST_INSERT_HEAD(bucket_of(h, w->member), w, of_member);
+}
+
+void hold_on_subscribe(struct hold *h, struct str group)
+{
+    uint64_t key = group_key(group);
+    for (struct held *w = LIST_FIRST(bucket_of(h, key)); w; w = LIST_NEXT(w, of_member)) {
+        if (w->member == key && watch_is_added(&w->watch))
+            watches_alert_one(&w->watch);
+    }
 }
 
 void hold_forget_member(struct held *w)

@@ -73,6 +73,11 @@ void hold_on_arrival(struct hold *h, struct str topic, uint32_t queue_id);
 void hold_run(struct hold *h);
 /* Notes whose request this is, until hold_forget_member. It need not be held. */
 void hold_note_member(struct hold *h, struct held *w, struct hold_member member);
+/* The same for a request whose filter is its group's subscription, for hold_on_subscribe. */
+void hold_note_subscriber(struct hold *h, struct held *w, struct str group);
+/* The group's subscriptions have changed, so those requests would sleep through messages that it wants now.
+ * hold_run wakes them. */
+void hold_on_subscribe(struct hold *h, struct str group);
 /* It must be called before such a waiter is freed, and may be after hold_free. */
 void hold_forget_member(struct held *w);
 /* The member has unregistered. Its requests get `has_left`, so that their time is up. That does no harm to another

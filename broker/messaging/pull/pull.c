@@ -85,6 +85,7 @@ static void note_crop(const struct pull *p, const struct crop *crop)
 
 static void pull_free(struct pull *p)
 {
+    hold_forget_member(&p->held);
     filter_free(p->filter);
     free(p);
 }
@@ -556,6 +557,8 @@ void pull_serve(const struct pulling *pulling, const struct request *req, const 
                             .until_ms = loop_now_ms(f->loop) + wait_ms,
                             .handle = p->request->handle,
                             .bytes = size + filter_size(p->filter) + p->request->frame_len};
+    if (p->filter && p->edition != 0)
+        hold_note_subscriber(pulling->hold, &p->held, p->group);
     if (o->lacks_offset && guess_was_corrected(p))
         return;
     note_pull(p);

@@ -295,6 +295,15 @@ void watches_alert(struct watches *all, struct str topic, uint32_t queue_id)
         alert_queue(q);
 }
 
+void watches_alert_one(struct watch *w)
+{
+    struct watched_queue *q = w->queue;
+    struct lane *lane = w->lane == LANE_PLAIN ? &q->plain : q->filtered->passes[w->lane].lane;
+    ring_remove(&w->link);
+    ring_append(&lane->due, &w->link);
+    list_queue(q);
+}
+
 void watches_alert_all(struct watches *all)
 {
     for (struct watched_queue *q = all->queues; q; q = q->hh.next)

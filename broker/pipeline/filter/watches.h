@@ -67,7 +67,8 @@ size_t watch_bytes(const struct filter *filter);
 void watches_on_messages(struct watches *all, struct state *state, const struct topic *t, uint32_t queue_id);
 /* Makes all watches with this name and queue id due, whatever their filters. */
 void watches_alert(struct watches *all, struct str topic, uint32_t queue_id);
-/* Does that for all queues. */
+/* These two do that for one watch, and for all. */
+void watches_alert_one(struct watch *w);
 void watches_alert_all(struct watches *all);
 /* Returns false if no watch is due. */
 bool watches_may_be_due(const struct watches *all);

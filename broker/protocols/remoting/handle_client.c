@@ -2,6 +2,7 @@
  * handle_client.c - what clients say of themselves: heartbeats (34), leaving (35), a filter that they want to use (46),
  * the wish to hear who leads (WATCH_LEADER). Follows RocketMQ's ClientManageProcessor.
  */
+#include "broker/messaging/consume/hold.h"
 #include "broker/messaging/pop/pop.h"
 #include "broker/messaging/transaction/hasten.h"
 #include "broker/pipeline/clients/clients.h"
@@ -206,6 +207,8 @@ static bool join_consumer(const struct client_handlers *handlers, const struct j
         clients_set_sticky(f->clients, g, str_of(who->id), json_get(consumer, "stickyTopics"));
         member_copies_on_heartbeat(handlers->member_copies, g, who, list);
     }
+    if (subscriptions_digest(g, who) != old_digest)
+        hold_on_subscribe(handlers->hold, name);
     front_want_group(f, name, !model.broadcasting);
     reader_tracker_on_group(handlers->reader_tracker, name);
     bool waits = note_readers(handlers, g, who, with_subscriptions ? list : NULL);

@@ -48,6 +48,7 @@ struct client_handlers {
     struct filters *filters;
     const struct remote_members *remote_members;
     struct pops *pops;
+    struct hold *hold;
     struct reader_tracker *reader_tracker;
 };
 

@@ -248,10 +248,10 @@ START_TEST(a_changed_subscription_ends_a_held_pull)
     rig_consumer("CLUSTERING", "CONSUME_PASSIVELY", "a || b", 3);
     send_tagged("T", "b");
     rig_expect(1, RC_PULL_NOT_FOUND);
-    ck_assert_int_eq(rig_number(1, "nextBeginOffset"), 4);
-    pull(2, "0", "4", "2", "");
+    ck_assert_int_eq(rig_number(1, "nextBeginOffset"), 3); /* The first "b" has not woken it. */
+    pull(2, "0", "3", "2", "");
     rig_expect(2, RC_SUCCESS);
-    ck_assert_uint_eq(messages_in(rig_answer(2)->body), 1);
+    ck_assert_uint_eq(messages_in(rig_answer(2)->body), 2);
 }
 END_TEST
 

@@ -1,5 +1,6 @@
 /* The limits, timing and failures of pops and acks on lite topics. Client c of group g subscribes to "a" and "b". */
-#define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
+#define RIG_MODULES \
+    MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "common/protocol/grpc_fields.h"
 #include "tests/unit/broker/messaging/lite/lite_requests.h"
 
@@ -29,6 +30,48 @@ START_TEST(a_response_has_the_fields_of_an_ordered_pop)
                                                       STR("g"), STR("")}));
     ck_assert_uint_eq(pops("", NULL), clock_wall_ms());
     ck_assert(!remoting_has(rig_answer(ASKED), "orderCountInfo"));
+}
+END_TEST
+
+START_TEST(a_member_that_unregisters_keeps_no_pop)
+{
+    ask_pop(HELD, WAITS);
+    succeeds(call(UNREGISTER_CLIENT, "clientID", "other", "consumerGroup", "g"));
+    ck_assert(!rig_answered(HELD));
+    succeeds(call(UNREGISTER_CLIENT, "clientID", "c", "consumerGroup", "g"));
+    rig_expect(HELD, RC_POLLING_TIMEOUT);
+}
+END_TEST
+
+#define CROWD 100
+
+static int count_served(void)
+{
+    int count = 0;
+    for (int i = 0; i < CROWD; i++)
+        count += rig_answered(HELD + i);
+    return count;
+}
+
+/* The groups are wildcard groups, or subscribe, or are half and half. */
+START_TEST(a_send_tells_only_a_few_readers_within_apply)
+{
+    for (int i = 0; i < CROWD; i++) {
+        const char *group = formatted("g%d", i);
+        bool is_wildcard = _i == 2 ? i % 2 : _i;
+        bind_group(group, is_wildcard ? WILDCARD : "");
+        if (!is_wildcard)
+            subscribe(group, "c", "a");
+        ask_pop(HELD + i, "consumerGroup", group, WAITS);
+        rig_settle();
+    }
+    rig_again(ASKED);
+    rig_ask(ASKED, SEND_MESSAGE, SEND_FIELDS("T", "0", PROP_LITE_TOPIC "\1a\2"));
+    run_loop();
+    ck_assert_uint_gt(rig_commit(), 0);
+    ck_assert_uint_lt(CROWD - hold_count(rig.m.hold), CROWD / 2);
+    rig_settle();
+    ck_assert_int_eq(count_served(), CROWD);
 }
 END_TEST
 
@@ -469,6 +512,8 @@ int main(void)
     Suite *suite = suite_create("lite/deliveries");
     TCase *tc = clocked_case(suite, begin);
     tcase_add_test(tc, a_response_has_the_fields_of_an_ordered_pop);
+    tcase_add_test(tc, a_member_that_unregisters_keeps_no_pop);
+    tcase_add_loop_test(tc, a_send_tells_only_a_few_readers_within_apply, 0, 3);
     tcase_add_test(tc, a_push_consumer_gets_one_message_of_each_lite_topic_at_a_time);
     tcase_add_test(tc, a_pop_of_apaches_proxy_is_that_of_a_push_consumer);
     tcase_add_test(tc, the_fields_of_a_pop_have_limits);
