@@ -1,4 +1,4 @@
-/* What a message costs the groups that do not want it, in which order topics are served, and the pops of who has left. */
+/* What a message costs the groups that do not want it, the order of topics, and the pops of members that leave. */
 #define RIG_MODULES \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/messaging/pop/dispatcher.h"

@@ -1,4 +1,4 @@
-/* Java's push consumer gets more than the 32 messages that it asks for only if its settings show that to be harmless. */
+/* Java's push consumer gets more than the 32 messages that it asks for only if its settings allow that. */
 #define RIG_MODULES \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/pipeline/clients/push.h"
