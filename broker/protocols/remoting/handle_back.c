@@ -18,6 +18,7 @@
 #include "broker/pipeline/message/retry.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/remoting/handlers.h"
+#include "broker/state/tables/dispositions.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
@@ -85,6 +86,14 @@ static void store_back(struct pending *p, const struct message *was, struct back
     gate_propose_kept(p, is_delayed ? CMD_MESSAGE_LATER : CMD_MESSAGES, entry, gate_reply_result);
 }
 
+/* A listener may fail after an operator has skipped its message, which is a dead letter already. */
+static bool is_skipped(const struct state *state, const struct group *g, const struct message *m)
+{
+    struct disposition_queue q = {str_of(g->name), state_topic(state, m->topic), (uint32_t)m->queue_id};
+    return q.topic &&
+           state_disposition_count(state, &q, DISPOSITION_SKIPPED, m->queue_offset, m->queue_offset + 1) > 0;
+}
+
 static void on_fetched(void *arg, int err, struct buf *bytes, const struct message *m)
 {
     struct back *b = arg;
@@ -99,6 +108,9 @@ static void on_fetched(void *arg, int err, struct buf *bytes, const struct messa
                    err ? err_text(err) : "the group has been deleted");
         gate_end(p);
     } else if (!admission_allows_message(f->admission, p, m)) {
+        gate_end(p);
+    } else if (is_skipped(f->state, g, m)) {
+        reply_ok(&p->reply);
         gate_end(p);
     } else {
         find_way(g, m, b);
