@@ -10,6 +10,7 @@
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/member_copies.h"
 #include "broker/pipeline/config/settings.h"
+#include "broker/pipeline/message/retry.h"
 #include "broker/state/tables/drains.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/topic_config.h"
@@ -44,7 +45,7 @@ static uint64_t key_of_topic(struct str topic)
 /* Returns the topic in which the message was first stored, or the pop's if it names none that could be popped. */
 static struct str first_topic(const struct pop *pop, const struct message *m)
 {
-    struct str topic = message_property(m->properties, PROP_RETRY_TOPIC);
+    struct str topic = retry_named_topic(pop->home->pops->f->state, pop->home->group, m->properties);
     return topic_name_ok(topic) && !str_starts(topic, RETRY_PREFIX) ? topic : pop->home->topic;
 }
 

@@ -14,6 +14,7 @@
 #include "broker/pipeline/clients/client_id.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/creation/create.h"
+#include "broker/pipeline/message/retry.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/state/base/content.h"
 #include "broker/state/tables/resizes.h"
@@ -115,22 +116,6 @@ static bool choose_queue(struct send *s, uint32_t *queue)
     return true;
 }
 
-/* Returns the topic that a retry was first sent to, written to `name` if need be. Clients cut their namespace off
- * RETRY_TOPIC; the group's name still begins with it. */
-static struct str retried_topic(const struct front *f, struct str properties, struct str group,
-                                char name[TOPIC_NAME_MAX + 1])
-{
-    struct str topic = message_property(properties, PROP_RETRY_TOPIC);
-    const char *separator = memchr(group.p, '%', group.len);
-    size_t prefix_len = separator ? (size_t)(separator - group.p) + 1 : 0;
-    if (prefix_len == 0 || topic.len == 0 || prefix_len + topic.len > TOPIC_NAME_MAX)
-        return topic;
-    memcpy(name, group.p, prefix_len);
-    memcpy(name + prefix_len, topic.p, topic.len);
-    struct str full = {name, prefix_len + topic.len};
-    return state_topic(f->state, full) ? full : topic;
-}
-
 /* A consumer that cannot give a message back by request 36 sends it to its retry topic. If it has been tried often
  * enough, it goes to the dead letters instead.
  *
@@ -155,10 +140,9 @@ static bool find_dead_letters(struct send *s)
     /* ali-ons sends its retry limit plus one, and would drop that last retry without calling its handler. */
     if (s->in.has_max_tries && client_is_ali_ons(s->req->reply.library))
         tries--;
-    char name[TOPIC_NAME_MAX + 1];
     if (s->in.reconsume_times <= tries &&
         (!s->in.from_consumer ||
-         !state_locked(s->f->state, retried_topic(s->f, s->in.properties, group, name), group)))
+         !state_locked(s->f->state, retry_named_topic(s->f->state, group, s->in.properties), group)))
         return true;
     snprintf(s->texts->dlq_topic, sizeof s->texts->dlq_topic, "%s%.*s", DLQ_PREFIX, (int)group.len, group.p);
     s->in.topic = str_of(s->texts->dlq_topic);

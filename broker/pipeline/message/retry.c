@@ -6,10 +6,29 @@
 
 #include "broker/pipeline/message/parking.h"
 #include "broker/state/base/names.h"
+#include "broker/state/state.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/redelivery.h"
 
 #define ORIGIN_MAX_BYTES 64u /* A longer id is no broker's, and is cut. */
+
+struct str retry_named_topic(const struct state *state, struct str group, struct str properties)
+{
+    struct str topic = message_property(properties, PROP_RETRY_TOPIC);
+    const char *separator = group.len > 0 ? memchr(group.p, '%', group.len) : NULL;
+    size_t prefix_len = separator ? (size_t)(separator - group.p) + 1 : 0;
+    if (prefix_len == 0 || topic.len == 0 || prefix_len + topic.len > TOPIC_NAME_MAX)
+        return topic;
+    char name[TOPIC_NAME_MAX];
+    memcpy(name, group.p, prefix_len);
+    memcpy(name + prefix_len, topic.p, topic.len);
+    const struct topic *full = state_topic(state, (struct str){name, prefix_len + topic.len});
+    /* A group without a namespace may have the separator in its name, and read the topic with the short name. */
+    const struct topic *named = full ? state_topic(state, topic) : NULL;
+    if (named && state_has_offsets(state, group, named) && !state_has_offsets(state, group, full))
+        return topic;
+    return full ? str_of(full->name) : topic;
+}
 
 /* Clients show a retry to their listener as a message of RETRY_TOPIC. In an ordinary topic that property is its
  * sender's, who could pass his message off as one of a topic to which he may not send. Whoever sends to a retry topic

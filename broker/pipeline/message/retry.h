@@ -1,9 +1,15 @@
-/* retry.h - the properties of a message that is stored again as a retry or as a dead letter. Pure functions. */
+/* retry.h - the properties of a message that is stored again as a retry or as a dead letter. It changes no state. */
 #ifndef BROKER_MESSAGE_RETRY_H
 #define BROKER_MESSAGE_RETRY_H
 
 #include "common/protocol/message.h"
 
+struct state;
+
+/* Returns the topic that the properties of a group's retry or dead letter name as its first, or an empty text. Java's
+ * orderly consumer cuts its namespace off, so that is restored from the group's name if such a topic exists. The result
+ * is lent by `properties`, or by the state until its next change. */
+struct str retry_named_topic(const struct state *state, struct str group, struct str properties);
 /* Returns the message's properties with its first topic and id, which stay however often it comes back. They are
  * written to `text`, which has MESSAGE_PROPERTIES_MAX bytes. Returns {NULL, 0} if they do not fit. */
 struct str retry_properties(const struct sockaddr_in *store_host, const struct message *m, bool dead,

@@ -14,6 +14,7 @@
 #include "broker/pipeline/clients/forms.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/message/fetch.h"
+#include "broker/pipeline/message/retry.h"
 #include "broker/pipeline/request/gate.h"
 #include "broker/protocols/remoting/handlers.h"
 #include "broker/state/migration/migration.h"
@@ -49,6 +50,17 @@ static void put_host(struct jw *w, const char *key, const struct sockaddr_in *ho
 
 /* ---- MESSAGE_FACTS ---- */
 
+/* Returns the group whose retry or dead letter the message is, or an empty text. */
+static struct str owner_of(const struct message *m)
+{
+    struct str topic =
+        str_is(m->topic, TOPIC_DELAYED) ? message_property(m->properties, PROP_REAL_TOPIC) : m->topic;
+    size_t prefix_len = str_starts(topic, RETRY_PREFIX) ? strlen(RETRY_PREFIX)
+                        : str_starts(topic, DLQ_PREFIX) ? strlen(DLQ_PREFIX)
+                                                        : 0;
+    return prefix_len > 0 ? (struct str){topic.p + prefix_len, topic.len - prefix_len} : STR("");
+}
+
 static void put_message(const struct front *f, struct jw *w, const struct message *m)
 {
     char id[MESSAGE_ID_CHARS + 1];
@@ -58,7 +70,7 @@ static void put_message(const struct front *f, struct jw *w, const struct messag
     put_text(w, "broker", str_of(f->settings->broker_name));
     put_text(w, "topic", m->topic);
     put_text(w, "realTopic", message_property(m->properties, PROP_REAL_TOPIC));
-    put_text(w, "retryTopic", message_property(m->properties, PROP_RETRY_TOPIC));
+    put_text(w, "retryTopic", retry_named_topic(f->state, owner_of(m), m->properties));
     put_text(w, "tags", message_property(m->properties, "TAGS"));
     put_text(w, "keys", message_property(m->properties, "KEYS"));
     jw_put_u64(w, "queueId", (uint64_t)m->queue_id);
