@@ -40,15 +40,21 @@ static struct index_row row_at(const struct front *f, struct str topic, uint64_t
     return row;
 }
 
-/* NULL: nobody expects the group's offsets on this topic to move. It is offline or switched off, or its members keep
- * their own. */
-static const struct subscription *at_work(const struct front *f, struct str group, struct str topic)
+bool lag_is_at_work(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                    uint64_t *since_ms)
 {
-    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
-    if (!g || g->model.broadcasting)
-        return NULL;
+    const struct front *f = group_progress->f;
     const struct group *config = state_group(f->state, group);
-    return !config || config->consume_enable ? clients_subscription(g, topic) : NULL;
+    if (config && !config->consume_enable)
+        return false;
+    const struct client_group *g = clients_group(f->clients, CLIENT_CONSUMER, group);
+    if (g && g->model.broadcasting)
+        return false;
+    const struct subscription *s = g ? clients_subscription(g, str_of(t->name)) : NULL;
+    if (!s)
+        return pulls_is_popping(group_progress->pulls, group, t->uid, loop_now_ms(f->loop), since_ms);
+    *since_ms = s->since_ms;
+    return true;
 }
 
 /* Counts the messages that wait for a member with another filter: the deferred ones, or the one that is withheld. */
@@ -111,17 +117,18 @@ static struct lag measure(const struct group_progress *group_progress, struct st
     uint64_t reached = later(later(p->offset, p->begin), !pops && leases ? leases->cursor : 0);
     if (!pops && (!reset || begun_ms) && pull.offset > reached && pull.offset <= p->end)
         p->in_flight = pull.offset - reached;
-    const struct subscription *s = reached < p->end ? at_work(f, group, topic) : NULL;
+    uint64_t online_ms = 0;
+    bool is_at_work = reached < p->end && lag_is_at_work(group_progress, group, t, &online_ms);
     uint64_t waits_ms = pops     ? pop_progress_still_ms(f, group, t, p)
                         : leases ? state_store_time(f->state, topic, queue_id, reached)
                                  : first.store_ms;
-    if (!s || drain) /* during a drain its offsets are meant to stand still */
+    if (!is_at_work || drain) /* during a drain its offsets are meant to stand still */
         return lag;
     uint64_t since_ms =
-        !pops && pull.rewinds >= REWINDS_MAX ? pull.moved_ms : later(pull.moved_ms, s->since_ms);
+        !pops && pull.rewinds >= REWINDS_MAX ? pull.moved_ms : later(pull.moved_ms, online_ms);
     p->still_ms = later(later(waits_ms, begun_ms), wall_ms(f, since_ms));
     if (pops)
-        pop_progress_note_unfinished(f, &counts, wall_ms(f, s->since_ms), p);
+        pop_progress_note_unfinished(f, &counts, wall_ms(f, online_ms), p);
     if (p->unfinished && lag_is_stuck(f, &lag)) {
         struct index_row row = row_at(f, topic, p->unfinished_offset, &lag);
         lag.position = row.size > 0 ? row.position : 0;

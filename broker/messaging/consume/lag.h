@@ -29,6 +29,10 @@ struct lag lag_of(const struct group_progress *group_progress, struct str group,
 /* The same by the committed offset, also during a drain: for RocketMQ's tools, and for whoever copies offsets. */
 struct lag lag_as_committed(const struct group_progress *group_progress, struct str group,
                             const struct topic *t, uint32_t queue_id);
+/* Returns true if the group's offsets on this topic are expected to move, and sets *since_ms to the loop time since
+ * when. They are not if it is offline or switched off, or if its members keep their own. */
+bool lag_is_at_work(const struct group_progress *group_progress, struct str group, const struct topic *t,
+                    uint64_t *since_ms);
 struct patience lag_patience(const struct front *f);
 bool lag_is_stuck(const struct front *f, const struct lag *lag);
 

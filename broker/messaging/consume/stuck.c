@@ -4,7 +4,6 @@
 #include "broker/messaging/consume/lag.h"
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/retired.h"
-#include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/request/gate.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -21,68 +20,54 @@ struct stuck {
     /* The round under way. */
     uint64_t span_ms; /* Since the round before. */
     struct piecework work;
-    struct walk groups, subscriptions;
-    char group[GROUP_NAME_MAX + 1]; /* whose subscriptions are walked; "": none */
-    uint32_t queue_id;              /* of the next of them */
+    struct walk progress;
+    const struct progress *begun; /* Its queues before queue_id have been looked at. It is only compared. */
+    uint32_t queue_id;
     uint64_t found;
 };
 
-static void look_at_queue(struct stuck *s, const struct topic *t, uint32_t queue_id)
+static void look_at_queue(struct stuck *s, struct str group, const struct topic *t, uint32_t queue_id)
 {
-    struct lag lag = lag_of(s->group_progress, str_of(s->group), t, queue_id);
+    struct lag lag = lag_of(s->group_progress, group, t, queue_id);
     if (lag.place.pop)
-        pop_progress_sample(s->group_progress, str_of(s->group), t, &lag.place, s->span_ms);
+        pop_progress_sample(s->group_progress, group, t, &lag.place, s->span_ms);
     if (!lag_is_stuck(s->f, &lag))
         return;
     s->found++;
     LOG_WARN_EVERY(LOG_EVERY_MS, "a queue is stuck, see mqadmin group lag",
-                   "group=%s topic=%s queue=%u offset=%llu client=%s", s->group, t->name, queue_id,
-                   (unsigned long long)place_stalled_offset(&lag.place), lag.client ? lag.client : "unknown");
-}
-
-static void look_at_topic(struct stuck *s, const struct subscription *wanted)
-{
-    const struct topic *t = state_topic(s->f->state, str_of(wanted->topic));
-    uint32_t count = t ? retired_queues_to_count(s->f->state, str_of(s->group), t) : 0;
-    for (uint32_t i = 0; i < LAG_QUEUES_AT_ONCE && s->queue_id < count; i++)
-        look_at_queue(s, t, s->queue_id++);
-    if (s->queue_id >= count) {
-        (void)walk_next(&s->subscriptions);
-        s->queue_id = 0;
-    }
-}
-
-static void end_group(struct stuck *s)
-{
-    if (s->group[0])
-        walk_end(&s->subscriptions);
-    s->group[0] = '\0';
-    s->queue_id = 0;
+                   "group=%.*s topic=%s queue=%u offset=%llu client=%s", (int)group.len, group.p, t->name,
+                   queue_id, (unsigned long long)place_stalled_offset(&lag.place),
+                   lag.client ? lag.client : "unknown");
 }
 
 static void end_round(void *arg)
 {
     struct stuck *s = arg;
-    end_group(s);
-    walk_end(&s->groups);
+    walk_end(&s->progress);
+    s->begun = NULL;
     s->count = s->found;
 }
 
 static bool next_piece(void *arg)
 {
     struct stuck *s = arg;
-    if (s->group[0] && walk_peek(&s->subscriptions)) {
-        look_at_topic(s, walk_peek(&s->subscriptions));
-        return true;
-    }
-    const struct client_group *g = walk_next(&s->groups);
-    if (!g) {
+    const struct progress *p = walk_peek(&s->progress);
+    if (!p) {
         end_round(s);
         return false;
     }
-    end_group(s);
-    memcpy(s->group, g->name, sizeof s->group);
-    clients_walk_subscriptions(s->f->clients, g, &s->subscriptions);
+    if (p != s->begun)
+        s->queue_id = 0;
+    s->begun = p;
+    uint32_t count = lag_is_at_work(s->group_progress, p->group, p->topic, &(uint64_t){0})
+                         ? retired_queues_to_count(s->f->state, p->group, p->topic)
+                         : 0;
+    for (uint32_t i = 0; i < LAG_QUEUES_AT_ONCE && s->queue_id < count; i++)
+        look_at_queue(s, p->group, p->topic, s->queue_id++);
+    if (s->queue_id >= count) {
+        (void)walk_next(&s->progress);
+        s->begun = NULL;
+    }
     return true;
 }
 
@@ -96,7 +81,7 @@ void stuck_look(struct stuck *s)
         s->span_ms = now_ms - s->begun_ms;
         s->begun_ms = now_ms;
         s->found = 0;
-        clients_walk_groups(f->clients, CLIENT_CONSUMER, &s->groups);
+        state_walk_progress(f->state, &s->progress);
         pieces_start(f->pieces, &s->work);
     }
 }

@@ -2,8 +2,8 @@
  * stuck.h - the leader looks for stuck queues, counts them for monitoring, and names one in its log.
  *
  * A queue is stuck for a group when a message has waited in it for queueStuckMs, while the group was online and its
- * offset did not move; pop_progress.h has the rule for leases. Only subscriptions of groups that are online are looked
- * at, in pieces. Loop thread.
+ * offset did not move; pop_progress.h has the rule for leases. It goes through all groups' offsets, in pieces, because
+ * consumers behind Apache's proxy are no members. Loop thread.
  */
 #ifndef BROKER_FRONT_STUCK_H
 #define BROKER_FRONT_STUCK_H

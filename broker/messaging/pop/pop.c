@@ -11,6 +11,7 @@
 #include "broker/messaging/pop/delivery.h"
 #include "broker/messaging/pop/retries.h"
 #include "broker/messaging/pop/view.h"
+#include "broker/messaging/stats/pulls.h"
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/start_tracker.h"
@@ -408,6 +409,9 @@ void pop_start(struct pops *pops, struct request *req, const struct pop_request 
     }
     metric_add(&f->counters->pulls, request->kind == POP_TAKE);
     struct pop *pop = pop_new(pops, req, request, group, filter);
+    if (request->kind == POP_TAKE && !clients_group(f->clients, CLIENT_CONSUMER, request->group))
+        pulls_on_unannounced_pop(pops->pulls, request->group, pop->dispatcher->topic_uid,
+                                 loop_now_ms(f->loop));
     if (pops->count > POPS_MAX || pops->bytes > HOLD_MAX_BYTES)
         dispatcher_answer(pop, (struct pop_result){.status = POP_TOO_MANY_WAIT});
     else

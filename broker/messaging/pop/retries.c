@@ -7,6 +7,7 @@
 #include "broker/messaging/consume/pop_progress.h"
 #include "broker/messaging/consume/retired.h"
 #include "broker/messaging/groups/policy.h"
+#include "broker/messaging/stats/pulls.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/member_copies.h"
 #include "broker/pipeline/config/settings.h"
@@ -163,6 +164,7 @@ const struct topic *retries_find_work(struct dispatcher *d)
         return NULL;
     const struct topic *retries = retries_topic(f->state, d->group);
     if (retries && may_visit(d, retries)) {
+        pulls_on_unannounced_pop(d->pops->pulls, d->group, retries->uid, now_ms);
         const struct dispatcher *visited = dispatcher_find(d->pops, d->group, retries->uid);
         /* Every waiting pop would queue up there for the same message. */
         if (visited && (visited->is_building || visited->is_paused))

@@ -10,6 +10,7 @@
 
 #define KEY_MAX       (8u + GROUP_NAME_MAX)
 #define NEWS_EVERY_MS 60000u /* else an idle client would seem not to have pulled for hours */
+#define POPPING_MS    60000u /* A consumer that is still there pops again within this time. */
 #define AWAITED_MS    10000u /* A spool that still waits asks again within this time. */
 
 struct row {
@@ -20,8 +21,9 @@ struct row {
     struct failure_series failures;
     struct withheld withheld;
     struct unmatched unmatched;
-    uint64_t expected;         /* See pulls_expect; valid while is_expected is set. */
-    uint64_t awaited_until_ms; /* only in the row of queue 0 */
+    uint64_t expected;                           /* See pulls_expect; valid while is_expected is set. */
+    uint64_t awaited_until_ms;                   /* only in the row of queue 0 */
+    uint64_t popping_since_ms, popping_until_ms; /* These too are only in the row of queue 0. */
     bool is_expected;
     uint32_t rewinds;
     uint32_t office; /* pulls.office at the last pull */
@@ -190,6 +192,24 @@ const struct unmatched *pulls_unmatched(const struct pulls *p, struct group_queu
 struct unmatched *pulls_on_unmatched(struct pulls *p, struct group_queue q)
 {
     return &use(p, q)->unmatched;
+}
+
+void pulls_on_unannounced_pop(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms)
+{
+    struct row *row = use(p, (struct group_queue){group, topic_uid, 0});
+    if (now_ms >= row->popping_until_ms)
+        row->popping_since_ms = now_ms;
+    row->popping_until_ms = now_ms + POPPING_MS;
+}
+
+bool pulls_is_popping(const struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms,
+                      uint64_t *since_ms)
+{
+    const struct row *row = find(p, (struct group_queue){group, topic_uid, 0});
+    if (!row || now_ms >= row->popping_until_ms)
+        return false;
+    *since_ms = row->popping_since_ms;
+    return true;
 }
 
 void pulls_on_awaited(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms)

@@ -62,6 +62,9 @@ const struct failure_series *pulls_failures(const struct pulls *p, struct group_
 const struct withheld *pulls_withheld(const struct pulls *p, struct group_queue q);
 /* The same for the stretch without a match. */
 const struct unmatched *pulls_unmatched(const struct pulls *p, struct group_queue q);
+/* Returns true if the group's unannounced pops of the topic go on, and sets *since_ms to when they began. */
+bool pulls_is_popping(const struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms,
+                      uint64_t *since_ms);
 /* Calls `fn` for each group and topic for which a producer's spool has waited within the last seconds. */
 void pulls_each_awaited(const struct pulls *p, uint64_t now_ms, void (*fn)(void *arg, struct group_queue q),
                         void *arg);
@@ -84,6 +87,9 @@ struct failure_series *pulls_on_failure(struct pulls *p, struct group_queue q);
 /* These lend the queue's record for the caller to change. */
 struct withheld *pulls_on_withheld(struct pulls *p, struct group_queue q);
 struct unmatched *pulls_on_unmatched(struct pulls *p, struct group_queue q);
+/* A group pops a topic to which no member subscribes. Apache's proxy sends no heartbeats for its consumers, and gRPC
+ * consumers do not name their retry topic. */
+void pulls_on_unannounced_pop(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms);
 /* A producer's spool waits until the group has consumed a backlog of the topic. */
 void pulls_on_awaited(struct pulls *p, struct str group, uint32_t topic_uid, uint64_t now_ms);
 
