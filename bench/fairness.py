@@ -27,6 +27,7 @@ BEFORE = os.environ.get("BEFORE")
 TURN_MAX_MS = 30
 HEAVY_MAX_S = 2 * RUN_SECONDS + 30  # It ends a heavy load whose light one hangs, before the disk is full.
 WARM_UP_ENTRIES = 200
+BATCH = 32
 POP, ACK = 200050, 200051
 BACKLOG_PER_SECOND = 30_000  # No light consumer takes more.
 
@@ -112,7 +113,7 @@ def report_samples(name: str, samples: list[Sample], unit: str, turn_max_ms: flo
 def pop_rate(group: Group) -> float:
     """Like Java's consumer, it has one pop of 32 open, and sends an ack for each message without waiting."""
     queue = {"consumerGroup": "popped", "topic": "popped", "queueId": 0}
-    pop = queue | {"maxMsgNums": 32, "invisibleTime": 60000, "pollTime": 1000, "initMode": 0, "order": "false"}
+    pop = queue | {"maxMsgNums": BATCH, "invisibleTime": 60000, "pollTime": 1000, "initMode": 0, "order": "false"}
     count, begin = 0, time.monotonic()
     with closing(brokers.Client(group.port)) as client:
         while time.monotonic() < begin + RUN_SECONDS:
@@ -156,7 +157,9 @@ def leases_beside_sends() -> None:
         report_samples(f"{name} beside 8,192 sends", runs[0], "msg/s")
         if BEFORE:
             report_samples(f"{name}, BEFORE", runs[1], "msg/s", None)
-            report.figure(f"{name} against BEFORE", [a.light / b.light for a, b in zip(*runs, strict=True)], "times", least=10)
+            # A consumer that has finished no batch counts as if it had finished one.
+            ratios = [now.light / max(before.light, BATCH / RUN_SECONDS) for now, before in zip(*runs, strict=True)]
+            report.figure(f"{name} against BEFORE", ratios, "times", least=10)
 
 
 PAIRS: dict[str, Callable[[], None]] = {"leases": leases_beside_sends}

@@ -194,7 +194,7 @@ static int make_node(struct broker *b, uint64_t seed, struct err *err)
         .transport = &b->transport,
         .applied = state_applied(b->state),
         .trust_empty = s->trust_empty_store && !repair_awaits_refill(s),
-        .waiting_max_bytes = (uint64_t)s->waiting_max_bytes,
+        .waiting_max_bytes = (uint64_t)s->waiting_max_bytes + PROPOSALS_RESERVE_BYTES,
         .may_delay_notice = command_has_only_messages, /* Followers must learn of other changes at once. */
         .catch_up_bytes_per_s = (uint64_t)s->snapshot_bytes_per_s,
     };

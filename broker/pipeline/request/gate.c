@@ -26,7 +26,7 @@ static bool can_handle(const struct gate *g, uint32_t flags)
 {
     if (g->pauses > 0 || (g->current_until_ms == 0 && !(flags & ROW_CLUSTER)))
         return false;
-    if (flags & ROW_WRITE && (g->crowded || !gate_can_write(g)))
+    if (flags & ROW_WRITE && (flags & g->crowded || !gate_can_write(g)))
         return false;
     return (flags & ROW_WRITE && !(flags & ROW_ASKS)) || gate_can_read(g);
 }
@@ -169,7 +169,8 @@ static void on_retry(void *arg)
     if (!g->next) {
         g->next = TAILQ_FIRST(&g->waiting);
         g->tries_left = g->waiting_count;
-        g->news = g->crowded = false;
+        g->news = false;
+        g->crowded = 0;
     }
     for (uint32_t n = 0; n < TURN_MAX && g->next; n++) {
         struct pending *p = g->next;
@@ -183,7 +184,7 @@ static void on_retry(void *arg)
 static void begin_to_wait(struct pending *p)
 {
     struct gate *g = p->gate;
-    if (gate_is_full(g, p->frame_len)) {
+    if (gate_is_full_for(g, p->flags, p->frame_len)) {
         gate_refuse_full(p);
         gate_end(p);
         return;
@@ -352,8 +353,9 @@ uint64_t gate_unanswered(const struct gate *g)
 {
     struct dl_node_status status;
     dl_node_status(g->opts.node, &status);
-    return status.proposals_waiting + g->waiting_count + g->relays - g->long_relays + g->kept +
-           g->pacer.count + (g->ending ? g->kept_pulls : 0);
+    uint64_t proposed = status.proposals_waiting + (proposals_queued_bytes(g->opts.proposals) > 0);
+    return proposed + g->waiting_count + g->relays - g->long_relays + g->kept + g->pacer.count +
+           (g->ending ? g->kept_pulls : 0);
 }
 
 struct gate_counters *gate_counters(struct gate *g)

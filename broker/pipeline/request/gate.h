@@ -79,7 +79,7 @@ void gate_again(struct pending *p);
 /* A kept write is on its way to another group, on a path that keeps order. The next of its connection may follow. */
 void gate_let_next_pass(struct pending *p);
 /* As many requests wait or are kept as parkMaxBytes allows, or would be with `more_bytes`: refuse instead of keeping.
- * Pulls do not count. */
+ * Pulls do not count. Sends cannot take all of that room; the answer is for the request whose handler runs. */
 bool gate_is_full(const struct gate *g, uint64_t more_bytes);
 void gate_refuse_full(struct pending *p);
 /* A request was answered with "busy" (2) or "not available" (14), and its client may ask again. If it is a send that

@@ -38,6 +38,7 @@ static bool forecast_one(struct gate *g, struct pending *p)
 
 void gate_on_turn_end(struct gate *g)
 {
+    proposals_on_turn_end(g->opts.proposals);
     /* Without the lease another replica may lead already, and all that we take is lost. */
     if (TAILQ_EMPTY(&g->early) || !gate_can_read(g))
         return;

@@ -37,11 +37,13 @@ struct gate {
     struct pending_list early; /* PROPOSED and EARLY_WANTED, in the order of the log */
     struct forecast forecast;  /* for them */
     uint64_t held_bytes;       /* of frames and records, see is_held */
+    uint64_t held_send_bytes;  /* It is the sends' part of that. */
     struct pending *next;      /* the round under way tries this one next; NULL: none is under way */
     uint64_t tries_left;       /* Limits the round, which returning requests could prolong for ever. */
     bool news;                 /* since the last round began: there will be another one at once */
-    bool crowded;              /* the log had no room for one: the others need not try in this round */
-    int32_t pauses;            /* See gate_pause. */
+    /* The log had no room for a request, so those with one of these flags need not try in this round. */
+    uint32_t crowded;
+    int32_t pauses; /* See gate_pause. */
     uint64_t current_until_ms;
     struct pending *handled;      /* whose handler runs; NULL: none, or it has ended */
     uint64_t kept, kept_pulls;    /* KEPT: short ones, and pulls of our own clients */
@@ -66,6 +68,8 @@ void gate_wait(struct pending *p);
 void gate_come_back(struct pending *p);
 /* Something has changed: look at all that wait, from the next turn of the loop on. */
 void gate_try_soon(struct gate *g);
+/* Like gate_is_full, for a request with these flags. */
+bool gate_is_full_for(const struct gate *g, uint32_t flags, uint64_t more_bytes);
 /* Its client has waited long enough, and is told why in vain. */
 void gate_give_up(struct pending *p, const char *why);
 /* The request is over, answered or not. */

@@ -6,17 +6,17 @@
 /* Too much waits for commit already (proposalsMaxBytes). Then the request waits as well, as the oldest of all, and is
  * handled anew when something was applied. If it were refused, the next of its connection could find room, and would
  * be stored before it. True when its entry of `len` bytes can be proposed. */
-static bool finds_room(struct pending *p, size_t len, pending_fn done)
+static bool finds_room(struct pending *p, uint32_t kind, size_t len, pending_fn done)
 {
     struct gate *g = p->gate;
-    if (dl_node_has_room(g->opts.node, (uint32_t)len))
+    if (proposals_have_room(g->opts.proposals, kind, len))
         return true;
-    if (gate_is_full(g, p->frame_len)) {
+    if (gate_is_full_for(g, p->flags, p->frame_len)) {
         done(p, ERR_BUSY, NULL, NULL);
         gate_refused(p);
         return false;
     }
-    g->crowded = true;
+    g->crowded |= command_is_send(kind) ? ROW_SEND : ROW_WRITE;
     gate_wait(p);
     TAILQ_REMOVE(&g->waiting, p, link);
     TAILQ_INSERT_HEAD(&g->waiting, p, link);
@@ -58,7 +58,7 @@ static void begin_proposal(struct pending *p, pending_fn done)
 /* Returns false if there is no room. `buf` is taken over in any case. */
 static bool try_to_propose(struct pending *p, uint32_t kind, struct buf *buf, pending_fn done)
 {
-    if (!finds_room(p, buf->len, done)) {
+    if (!finds_room(p, kind, buf->len, done)) {
         buf_unref(buf);
         return false;
     }
@@ -97,7 +97,7 @@ void gate_propose_message(const struct request *req, uint32_t kind, const struct
 {
     struct pending *p = req->kept;
     ENSURE(p->state == PENDING_HANDLED && p->early == EARLY_NO);
-    if (!finds_room(p, DL_RECORD_HEAD + message->size, done))
+    if (!finds_room(p, kind, DL_RECORD_HEAD + message->size, done))
         return;
     if (!p->frame)
         p->remake = remake;

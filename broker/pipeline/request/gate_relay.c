@@ -14,7 +14,8 @@
 /* A follower keeps each forwarded write until the leader answers, which takes no more than this at a time anyway. */
 bool gate_must_hold_back(const struct gate *g, uint32_t flags)
 {
-    return flags & ROW_WRITE && g->forwarded_bytes >= (uint64_t)g->opts.settings->waiting_max_bytes;
+    uint64_t reserve = flags & ROW_SEND ? 0 : PROPOSALS_RESERVE_BYTES;
+    return flags & ROW_WRITE && g->forwarded_bytes >= (uint64_t)g->opts.settings->waiting_max_bytes + reserve;
 }
 
 static bool can_relay(const struct gate *g, uint32_t flags)
@@ -74,7 +75,7 @@ static void on_relay_answer(void *arg, int err, const uint8_t *frame, uint32_t l
     struct gate *g = p->gate;
     g->relays--;
     if (p->flags & ROW_WRITE && p->term == g->role.term) {
-        if (gate_must_hold_back(g, p->flags))
+        if (gate_must_hold_back(g, ROW_WRITE | ROW_SEND))
             gate_try_soon(g);
         g->forwarded_bytes -= p->frame_len;
     }

@@ -2,6 +2,9 @@
 #include "broker/pipeline/request/gate_private.h"
 #include "common/protocol/codes.h"
 
+/* Requests other than sends may take a quarter of parkMaxBytes, even if sends have taken all of it. */
+#define RESERVE_SHARE 4U
+
 /* ---- role ---- */
 
 const struct gate_role *gate_role(const struct gate *g)
@@ -51,8 +54,10 @@ static uint64_t *kept_count(struct pending *p)
 void gate_set_state(struct pending *p, enum pending_state state)
 {
     struct gate *g = p->gate;
-    if (is_held(p))
+    if (is_held(p)) {
         g->held_bytes -= bytes_of(p);
+        g->held_send_bytes -= p->flags & ROW_SEND ? bytes_of(p) : 0;
+    }
     uint64_t *count = kept_count(p);
     if (count)
         --*count;
@@ -67,8 +72,10 @@ void gate_set_state(struct pending *p, enum pending_state state)
         TAILQ_INSERT_TAIL(&g->waiting, p, link);
         g->waiting_count++;
     }
-    if (is_held(p))
+    if (is_held(p)) {
         g->held_bytes += bytes_of(p);
+        g->held_send_bytes += p->flags & ROW_SEND ? bytes_of(p) : 0;
+    }
     count = kept_count(p);
     if (count)
         ++*count;
@@ -82,9 +89,17 @@ void gate_wait(struct pending *p)
     gate_set_state(p, PENDING_WAITING);
 }
 
+bool gate_is_full_for(const struct gate *g, uint32_t flags, uint64_t more_bytes)
+{
+    uint64_t max_bytes = (uint64_t)g->opts.settings->park_max_bytes;
+    if (g->held_bytes + more_bytes <= max_bytes)
+        return false;
+    return flags & ROW_SEND || g->held_bytes - g->held_send_bytes + more_bytes > max_bytes / RESERVE_SHARE;
+}
+
 bool gate_is_full(const struct gate *g, uint64_t more_bytes)
 {
-    return g->held_bytes + more_bytes > (uint64_t)g->opts.settings->park_max_bytes;
+    return gate_is_full_for(g, g->handled ? g->handled->flags : 0, more_bytes);
 }
 
 void gate_refused(struct pending *p)

@@ -3,12 +3,20 @@
  *
  * All proposals may take equally long, so the list in order of proposing is in order of deadline too. What the node
  * refuses at once is still reported from the next turn of the loop: its caller is not prepared for less.
+ *
+ *   a send ---> held --- the window has room ---> log
+ *                '-- a later entry must not pass it, or it has waited for HOLD_MAX_MS --.
+ *   another entry ------------------------------------------------------------------> due --- room ---> log
+ *
+ * No queued send enters the log after an earlier one has failed: when one fails, all that are queued fail with it.
  */
 #include "broker/pipeline/request/propose.h"
 
 #include <sys/param.h>
 
 #include "broker/pipeline/context/context.h"
+#include "broker/pipeline/request/entry_order.h"
+#include "broker/pipeline/request/send_window.h"
 #include "broker/pipeline/request/shared_walk.h"
 #include "broker/pipeline/request/stamp.h"
 #include "common/base/clock.h"
@@ -19,15 +27,24 @@
 /* Limits on a follower's lag count entries, so shared entries stay small. Otherwise a hand-over could begin far behind,
  * and stall sends. */
 #define SHARED_MAX_BYTES (8u * 1024)
+/* The window applies for so long after a lease was proposed. Without such a consumer it could only cost throughput. */
+#define WINDOW_MS 60000U
+/* It limits a send's wait for the window, so that half of its time is left for the commit. */
+#define HOLD_MAX_MS (PROPOSAL_TIMEOUT_MS / 2)
 
 TAILQ_HEAD(proposal_list, proposal);
+STAILQ_HEAD(proposal_queue, proposal);
 
 struct proposals {
     struct loop *loop;
     struct dl_node *node;
     const struct state *state;
     struct stamp stamp;
-    struct proposal_list waiting, refused;
+    struct proposal_list waiting, refused; /* The waiting ones are in the log or in a queue. */
+    struct proposal_queue held, due;
+    uint64_t queued_bytes, due_bytes; /* These sum up the entries of both queues, and of the second. */
+    struct send_window window;
+    uint64_t window_until_ms;
     struct timer check, report;
     struct proposal *open;      /* The first in the entry that a message may be able to join, or NULL. */
     struct proposal *open_last; /* The last in it. */
@@ -60,6 +77,8 @@ static void finish(struct proposal *p, int err, const struct dl_entry *e, const 
     struct buf *entry = p->entry;
     if (p->of->open == p)
         p->of->open = NULL;
+    if (p->place == PROPOSAL_IN_LOG)
+        send_window_leave(&p->of->window, p->weight);
     if (err)
         tell_failure(p, err);
     else if (p->next)
@@ -69,19 +88,143 @@ static void finish(struct proposal *p, int err, const struct dl_entry *e, const 
     buf_unref(entry);
 }
 
+/* ---- the queues before the log ---- */
+
+static struct proposal_queue *queue_at(struct proposals *ps, enum proposal_place place)
+{
+    return place == PROPOSAL_HELD ? &ps->held : &ps->due;
+}
+
+static void enqueue(struct proposals *ps, struct proposal *p, enum proposal_place place)
+{
+    p->place = place;
+    STAILQ_INSERT_TAIL(queue_at(ps, place), p, queue_link);
+    ps->queued_bytes += p->entry->len;
+    ps->due_bytes += place == PROPOSAL_DUE ? p->entry->len : 0;
+}
+
+static struct proposal *dequeue(struct proposals *ps, enum proposal_place place)
+{
+    struct proposal *p = STAILQ_FIRST(queue_at(ps, place));
+    STAILQ_REMOVE_HEAD(queue_at(ps, place), queue_link);
+    ps->queued_bytes -= p->entry->len;
+    ps->due_bytes -= place == PROPOSAL_DUE ? p->entry->len : 0;
+    p->place = PROPOSAL_OUTSIDE;
+    return p;
+}
+
+/* Has `done` called in the next turn. */
+static void refuse(struct proposals *ps, struct proposal *p, int err)
+{
+    p->refused = err;
+    TAILQ_REMOVE(&ps->waiting, p, link);
+    if (TAILQ_EMPTY(&ps->refused))
+        timer_start(&ps->report, 0);
+    TAILQ_INSERT_TAIL(&ps->refused, p, link);
+}
+
+static void submit(struct proposals *ps, struct proposal *p)
+{
+    int rc = dl_node_propose(ps->node, p->next ? p->kind | CMD_SHARED_BIT : p->kind, buf_ref(p->entry),
+                             &p->waiter);
+    if (rc) {
+        refuse(ps, p, rc);
+        return;
+    }
+    p->place = PROPOSAL_IN_LOG;
+    send_window_enter(&ps->window, p->weight);
+}
+
+static bool window_applies(const struct proposals *ps)
+{
+    return ps->window_until_ms > 0 && loop_now_ms(ps->loop) < ps->window_until_ms;
+}
+
+static bool window_has_room(const struct proposals *ps)
+{
+    return !window_applies(ps) || send_window_has_room(&ps->window);
+}
+
+/* Submits what fits. No send passes an entry that is due. */
+static void submit_queued(struct proposals *ps)
+{
+    while (ps->queued_bytes > 0) {
+        enum proposal_place place = STAILQ_EMPTY(&ps->due) ? PROPOSAL_HELD : PROPOSAL_DUE;
+        if ((place == PROPOSAL_HELD && !window_has_room(ps)) ||
+            !dl_node_has_room(ps->node, STAILQ_FIRST(queue_at(ps, place))->entry->len))
+            return;
+        submit(ps, dequeue(ps, place));
+    }
+}
+
+/* The held sends with a deadline up to this one go on, whatever the window. */
+static void release_held(struct proposals *ps, uint64_t deadline_ms)
+{
+    while (!STAILQ_EMPTY(&ps->held) && STAILQ_FIRST(&ps->held)->deadline_ms <= deadline_ms)
+        enqueue(ps, dequeue(ps, PROPOSAL_HELD), PROPOSAL_DUE);
+    submit_queued(ps);
+}
+
+/* Their owners hear of it at once, before a later send of the same connection can be handled. */
+static void fail_queued(struct proposals *ps, int err)
+{
+    struct proposal_list failed = TAILQ_HEAD_INITIALIZER(failed);
+    struct proposal *p;
+    while (ps->queued_bytes > 0) {
+        p = dequeue(ps, STAILQ_EMPTY(&ps->due) ? PROPOSAL_HELD : PROPOSAL_DUE);
+        TAILQ_REMOVE(&ps->waiting, p, link);
+        TAILQ_INSERT_TAIL(&failed, p, link);
+    }
+    while ((p = TAILQ_FIRST(&failed))) {
+        TAILQ_REMOVE(&failed, p, link);
+        finish(p, err, NULL, NULL);
+    }
+}
+
+static void on_resume(void *self, const struct front_event *)
+{
+    struct proposals *ps = self;
+    if (window_applies(ps))
+        send_window_end_round(&ps->window, clock_mono_us());
+    submit_queued(ps);
+}
+
+void proposals_on_turn_end(struct proposals *ps)
+{
+    if (window_applies(ps))
+        send_window_begin_round(&ps->window, clock_mono_us());
+}
+
+/* The node of a former leader refuses the held sends, and they start over at the next one. */
+static void on_role(void *self, const struct front_event *e)
+{
+    if (!e->role.is->serving)
+        release_held(self, UINT64_MAX);
+}
+
+/* ---- outcomes ---- */
+
 static void on_done(struct dl_waiter *w, int err, const struct dl_entry *e, const void *result)
 {
     struct proposal *p = (struct proposal *)w;
-    TAILQ_REMOVE(&p->of->waiting, p, link);
+    struct proposals *ps = p->of;
+    TAILQ_REMOVE(&ps->waiting, p, link);
     finish(p, err, e, result);
+    if (err)
+        fail_queued(ps, ERR_NOT_LEADER);
 }
 
 static void on_check(void *arg)
 {
     struct proposals *ps = arg;
     uint64_t now_ms = loop_now_ms(ps->loop);
+    release_held(ps, now_ms + PROPOSAL_TIMEOUT_MS - HOLD_MAX_MS);
     struct proposal *p;
     while ((p = TAILQ_FIRST(&ps->waiting)) && now_ms >= p->deadline_ms) {
+        if (p->place != PROPOSAL_IN_LOG) {
+            fail_queued(ps, ERR_BUSY);
+            continue;
+        }
         TAILQ_REMOVE(&ps->waiting, p, link);
         dl_node_forget(ps->node, &p->waiter);
         finish(p, ERR_TIMEOUT, NULL, NULL);
@@ -103,6 +246,8 @@ static void on_report(void *arg)
     }
 }
 
+/* ---- proposing ---- */
+
 static void seal(uint32_t kind, struct buf *buf)
 {
     bool plain = command_is_messages(kind);
@@ -119,27 +264,65 @@ static void seal(uint32_t kind, struct buf *buf)
     }
 }
 
+bool proposals_have_room(const struct proposals *ps, uint32_t kind, size_t len)
+{
+    uint64_t needed =
+        len + (command_is_send(kind) ? ps->queued_bytes + PROPOSALS_RESERVE_BYTES : ps->due_bytes);
+    return needed <= UINT32_MAX && dl_node_has_room(ps->node, (uint32_t)needed);
+}
+
+uint64_t proposals_queued_bytes(const struct proposals *ps)
+{
+    return ps->queued_bytes;
+}
+
+static void propose_send(struct proposals *ps, struct proposal *p)
+{
+    p->weight = p->entry->len + SEND_WINDOW_REQUEST_WEIGHT;
+    if (ps->queued_bytes == 0 && window_has_room(ps))
+        submit(ps, p);
+    else if (proposals_have_room(ps, p->kind, p->entry->len))
+        enqueue(ps, p, PROPOSAL_HELD);
+    else
+        refuse(ps, p, ERR_BUSY);
+}
+
+static void propose_other(struct proposals *ps, struct proposal *p)
+{
+    if (entry_order_is_lease(p->kind))
+        ps->window_until_ms = loop_now_ms(ps->loop) + WINDOW_MS;
+    if (!entry_order_passes_sends(p->kind)) {
+        if (!proposals_have_room(ps, p->kind, p->entry->len)) {
+            refuse(ps, p, ERR_BUSY);
+            return;
+        }
+        release_held(ps, UINT64_MAX);
+    }
+    if (STAILQ_EMPTY(&ps->due) && dl_node_has_room(ps->node, p->entry->len))
+        submit(ps, p);
+    else
+        enqueue(ps, p, PROPOSAL_DUE);
+}
+
 void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf *buf, proposed_fn done,
              void *ctx)
 {
     *p = (struct proposal){.waiter.done = on_done,
                            .of = ps,
-                           .entry = buf_ref(buf),
+                           .entry = buf,
                            .kind = kind,
                            .done = done,
                            .ctx = ctx,
                            .deadline_ms = loop_now_ms(ps->loop) + PROPOSAL_TIMEOUT_MS};
     seal(kind, buf);
-    p->refused = dl_node_propose(ps->node, kind, buf, &p->waiter);
-    if (p->refused) {
-        if (TAILQ_EMPTY(&ps->refused))
-            timer_start(&ps->report, 0);
-        TAILQ_INSERT_TAIL(&ps->refused, p, link);
-        return;
-    }
-    if (TAILQ_EMPTY(&ps->waiting))
-        timer_start(&ps->check, PROPOSALS_CHECK_MS);
+    bool was_idle = TAILQ_EMPTY(&ps->waiting);
     TAILQ_INSERT_TAIL(&ps->waiting, p, link);
+    if (command_is_send(kind))
+        propose_send(ps, p);
+    else
+        propose_other(ps, p);
+    if (was_idle && !p->refused)
+        timer_start(&ps->check, PROPOSALS_CHECK_MS);
 }
 
 /* ---- messages ---- */
@@ -147,8 +330,11 @@ void propose(struct proposals *ps, struct proposal *p, uint32_t kind, struct buf
 static bool can_join(const struct proposals *ps, uint32_t kind, size_t size)
 {
     const struct proposal *first = ps->open;
-    return first && first->kind == kind && first->entry->len + size <= SHARED_MAX_BYTES &&
-           dl_node_can_amend(ps->node, &first->waiter);
+    if (!first || first->kind != kind || first->entry->len + size > SHARED_MAX_BYTES)
+        return false;
+    if (ps->queued_bytes == 0)
+        return dl_node_can_amend(ps->node, &first->waiter);
+    return first->place == PROPOSAL_HELD && !STAILQ_NEXT(first, queue_link);
 }
 
 /* Returns room for `size` more bytes in the open entry. */
@@ -166,7 +352,13 @@ static uint8_t *extend(struct proposals *ps, uint32_t size)
     }
     entry->len += size;
     ps->shared_bytes = entry->len;
-    dl_node_amend(ps->node, &first->waiter, first->kind | CMD_SHARED_BIT, entry);
+    first->weight += size + SEND_WINDOW_REQUEST_WEIGHT;
+    if (first->place == PROPOSAL_HELD) {
+        ps->queued_bytes += size;
+    } else {
+        send_window_enter(&ps->window, size + SEND_WINDOW_REQUEST_WEIGHT);
+        dl_node_amend(ps->node, &first->waiter, first->kind | CMD_SHARED_BIT, entry);
+    }
     return entry->data + entry->len - size;
 }
 
@@ -175,7 +367,11 @@ void propose_message(struct proposals *ps, struct proposal *p, uint32_t kind,
 {
     if (can_join(ps, kind, message->size)) {
         new_message_encode(message, true, extend(ps, (uint32_t)message->size));
-        *p = (struct proposal){.done = done, .ctx = ctx, .kind = kind};
+        /* Only the first of an entry uses the other members. */
+        p->done = done;
+        p->ctx = ctx;
+        p->kind = kind;
+        p->next = NULL;
         ps->open_last->next = p;
         ps->open_last = p;
         return;
@@ -251,6 +447,8 @@ struct proposals *proposals_new(struct loop *loop, struct dl_node *node, const s
     ps->state = state;
     TAILQ_INIT(&ps->waiting);
     TAILQ_INIT(&ps->refused);
+    STAILQ_INIT(&ps->held);
+    STAILQ_INIT(&ps->due);
     timer_init(&ps->check, loop, on_check, ps);
     timer_init(&ps->report, loop, on_report, ps);
     return ps;
@@ -260,6 +458,7 @@ struct proposals *proposals_new(struct loop *loop, struct dl_node *node, const s
 static void proposals_free(void *self, const struct front_event *)
 {
     struct proposals *ps = self;
+    fail_queued(ps, ERR_NOT_LEADER);
     on_report(ps);
     ENSURE(TAILQ_EMPTY(&ps->waiting) && TAILQ_EMPTY(&ps->refused));
     timer_release(&ps->check);
@@ -268,5 +467,7 @@ static void proposals_free(void *self, const struct front_event *)
 }
 
 const struct module proposals_module = {{
+    [EVENT_ROLE] = on_role,
+    [EVENT_RESUME] = on_resume,
     [EVENT_CANCEL] = proposals_free,
 }};

@@ -286,7 +286,7 @@ static int make_node(struct replica *r, struct err *err)
         .applied = state_applied(r->state),
         .trust_empty = r->settings.trust_empty_store,
         .may_delay_notice = command_has_only_messages,
-        .waiting_max_bytes = 4u << 20,
+        .waiting_max_bytes = (4u << 20) + PROPOSALS_RESERVE_BYTES,
         .now_ms = now_ms,
         .wake_at = wake_at,
         .clock_arg = r,

@@ -653,7 +653,7 @@ START_TEST(a_full_log_changes_no_order)
     memset(body, 'x', sizeof body);
     rig_ask(1, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
     rig_settle();
-    rig.room_bytes = 1000;
+    rig.room_bytes = PROPOSALS_RESERVE_BYTES + 1000;
     rig_ask_body(2, SEND_MESSAGE, (struct str){body, sizeof body}, SEND_FIELDS("T", "0", ""), NULL);
     rig_ask(3, SEND_MESSAGE, SEND_FIELDS("T", "0", ""));
     rig_settle();
