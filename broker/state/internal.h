@@ -117,6 +117,7 @@ struct lease_table {
     struct lease_queue_rec *queues;  /* A hash table. */
     struct lease_queue_rec *dirty;   /* The list of those that have changed since the last flush. */
     uint32_t count;                  /* Leases in all queues. */
+    uint32_t budget;                 /* See state_lease_set_budget; 0 means none. Apply never reads it. */
     uint64_t time_ms, saved_time_ms; /* The greatest lease time of an entry, and the one last flushed. */
     /* This replica's estimate of the lease time: it was applied_ms at mono_ms. Apply never reads it. */
     struct lease_clock {

@@ -8,7 +8,7 @@
 
 #include "common/config/conf.h"
 
-#define BUDGETS_MAX 8u /* It limits the budgets of one daemon. */
+#define BUDGETS_MAX 9u /* It limits the budgets of one daemon. */
 
 struct budget {
     const char *key; /* It names a CONF_SIZE row. NULL ends the list. */

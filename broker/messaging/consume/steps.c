@@ -181,6 +181,7 @@ struct steps *steps_new(const struct front *f)
 {
     struct steps *s = mem_new(1, sizeof *s);
     s->f = f;
+    state_lease_set_budget(f->state, (uint64_t)f->settings->leases_max_bytes);
     STAILQ_INIT(&s->queued);
     timer_init(&s->timer, f->loop, on_timer, s);
     return s;

@@ -9,6 +9,7 @@
 #include "broker/messaging/produce/send_result.h"
 #include "broker/messaging/produce/send_steps.h"
 #include "broker/messaging/produce/trace_share.h"
+#include "broker/messaging/transaction/half_budget.h"
 #include "broker/messaging/transaction/recipients.h"
 #include "broker/messaging/transaction/transactions.h"
 #include "broker/pipeline/clients/client_id.h"
@@ -75,8 +76,9 @@ static bool dropped_as_trace(struct send *s)
         return false;
     struct dl_node_status node;
     dl_node_status(s->f->node, &node);
+    uint64_t waiting_bytes = node.waiting_bytes + proposals_queued_bytes(s->f->proposals);
     const char *why = trace_share_take(s->sending->trace_share, s->f->settings, s->req->frame.len,
-                                       node.waiting_bytes, loop_now_ms(s->f->loop));
+                                       waiting_bytes, loop_now_ms(s->f->loop));
     if (!why)
         return false;
     reply_code(&s->req->reply, RC_FLOW_CONTROL, "trace records are dropped: %s", why);
@@ -325,6 +327,18 @@ __attribute__((noinline, cold)) static void rewrite_properties(struct send *s, s
         replace_properties(s, known, reply_address_bind(s->f, user, known->text, s->texts->bound));
 }
 
+static bool has_room_for_half(struct send *s)
+{
+    bool has_disk = disk_space_takes_half(s->sending->disk_space);
+    if (has_disk && half_budget_has_room(s->f, s->in.group))
+        return true;
+    return send_refuse_full_topic(
+        s,
+        "service not available now: undecided transactions %s. mqadmin tx list shows "
+        "the producers that have to decide them",
+        has_disk ? "fill their memory (transactionsMaxBytes)" : "take an eighth of the broker's disk");
+}
+
 static void send_one(struct send *s)
 {
     struct send_request *in = &s->in;
@@ -340,12 +354,8 @@ static void send_one(struct send *s)
     bool half = is_half(&known, in->reconsume_times), waits = half || delay.due_ms > 0;
     if (s->topic->static_topic && !fits_static_topic(s, &known, waits))
         return;
-    if (half && !disk_space_takes_half(s->sending->disk_space)) {
-        (void)send_refuse_full_topic(
-            s, "service not available now: undecided transactions take an eighth of the broker's "
-               "disk. mqadmin tx list shows the producers that have to decide them");
+    if (half && !has_room_for_half(s))
         return;
-    }
     apply_priority(s, &known, waits);
     m->sys_flag |= send_dispatch_flag(s, &known);
     if ((m->sys_flag & SYS_DISPATCH) && !send_may_dispatch(s, &known, waits))

@@ -1,8 +1,8 @@
 /*
  * container.c - see container.h.
  *
- * The replicas of a group may have different limits. Therefore only buffers follow the limit, and never a setting that
- * is replicated or that decides what is stored.
+ * The replicas of a group may have different limits. Therefore only buffers and the leader's admission follow the
+ * limit, and never a setting that is replicated or that apply reads.
  */
 #include "broker/pipeline/config/container.h"
 
@@ -42,8 +42,8 @@ int container_resolve_self_id(struct conf *conf, struct err *err)
     return 0;
 }
 
-/* The shares leave a third to socket buffers, the page cache, replication and the allocator. The minimums let a request
- * and a response of the largest size pass. */
+/* The shares leave the rest to socket buffers, the page cache, replication and the allocator. The minimums let a
+ * request and a response of the largest size pass. */
 struct memory_plan container_memory_plan(const struct conf *conf)
 {
     const struct settings *s = conf->settings;
@@ -58,6 +58,8 @@ struct memory_plan container_memory_plan(const struct conf *conf)
                     {"parkMaxBytes", 10, 16},
                     {"readsMaxBytes", 10, 16},
                     {"connectionsMaxBytes", 30, 32},
+                    {"transactionsMaxBytes", 8, 4},
+                    {"leasesMaxBytes", 8, 4},
                     {"archiveCacheBytes", 5, 4},
                     {"archiveObjectBytes", 2, 2}},
     };

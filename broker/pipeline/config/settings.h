@@ -115,6 +115,7 @@ struct settings {
     bool follower_reads;
     int64_t far_behind_bytes;
     int64_t park_send_ms, park_read_ms, park_max_bytes;
+    int64_t transactions_max_bytes, leases_max_bytes;
     int64_t offsets_gather_ms, checkpoint_ms, checkpoint_bytes, mirrors_ms;
     int64_t scrub_bytes_per_s, scrub_pause_ms;
     char *delay_levels;

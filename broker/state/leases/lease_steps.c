@@ -152,7 +152,7 @@ static enum lease_outcome advance(struct batch *b, const struct lease_step *step
     enum lease_outcome outcome = step->kind == LEASE_TAKE ? check_take(b, view, step) : LEASE_DONE;
     if (outcome != LEASE_DONE)
         return outcome;
-    bool fits = step->kind == LEASE_SKIP || step->count <= state_lease_room(b->s, view);
+    bool fits = step->kind == LEASE_SKIP || step->count <= state_lease_capacity(b->s, view);
     struct lease_queue_rec *q = fits ? open_queue(b, step->queue_id, cursor) : NULL;
     if (!q)
         return LEASE_FULL;

@@ -364,11 +364,11 @@ bool state_lease_cursor(const struct state *s, struct str group, const struct to
 }
 
 /* The leases of a group whose consumers have gone never end, so a full table must not stop the other groups. */
-static uint32_t reserved_leases(const struct state *s)
+static uint32_t reserved_leases(const struct state *s, uint32_t table_max)
 {
     if (s->level < LEVEL_READERS)
         return 0;
-    return s->leases.count < 2 * s->limits->leases ? RESERVED_LEASES : 1;
+    return s->leases.count < 2 * table_max ? RESERVED_LEASES : 1;
 }
 
 static uint32_t room_below(uint32_t limit, uint32_t count)
@@ -376,18 +376,39 @@ static uint32_t room_below(uint32_t limit, uint32_t count)
     return limit - MIN(limit, count);
 }
 
-uint32_t state_lease_room(const struct state *s, const struct lease_queue *q)
+static uint32_t room_in_table(const struct state *s, const struct lease_queue *q, uint32_t table_max)
 {
     uint32_t open = q ? q->count : 0;
     uint32_t in_all =
-        MAX(room_below(s->limits->leases, s->leases.count), room_below(reserved_leases(s), open));
+        MAX(room_below(table_max, s->leases.count), room_below(reserved_leases(s, table_max), open));
     return MIN(in_all, room_below(s->limits->leases_of_queue, open));
+}
+
+uint32_t state_lease_capacity(const struct state *s, const struct lease_queue *q)
+{
+    return room_in_table(s, q, s->limits->leases);
+}
+
+/* The queues' reserves take the budget's second half. */
+void state_lease_set_budget(struct state *s, uint64_t bytes)
+{
+    s->leases.budget = (uint32_t)MIN(bytes / LEASE_MEMORY_BYTES / 2, UINT32_MAX);
+}
+
+static uint32_t budgeted_table_max(const struct state *s)
+{
+    return s->leases.budget > 0 ? MIN(s->leases.budget, s->limits->leases) : s->limits->leases;
+}
+
+uint32_t state_lease_room(const struct state *s, const struct lease_queue *q)
+{
+    return room_in_table(s, q, budgeted_table_max(s));
 }
 
 uint32_t state_lease_lookahead(const struct state *s, const struct lease_queue *q)
 {
     uint32_t room = state_lease_room(s, q);
-    bool are_scarce = s->leases.count >= s->limits->leases / 2;
+    bool are_scarce = s->leases.count >= budgeted_table_max(s) / 2;
     return are_scarce ? MIN(room, room_below(FIFO_LOOKAHEAD_MAX, q ? q->count : 0)) : room;
 }
 

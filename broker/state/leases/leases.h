@@ -26,6 +26,7 @@
 #define LEASE_KEY_BATCH_MAX 64u    /* Messages of one FIFO key that one receiver takes at once. */
 /* Once the lease table is half full, a FIFO pop looks for free keys only while the queue has fewer leases than this. */
 #define FIFO_LOOKAHEAD_MAX 8192u
+#define LEASE_MEMORY_BYTES 192u /* A lease takes so much of the budget. */
 
 struct lease {
     uint64_t offset;
@@ -65,6 +66,10 @@ const struct lease_queue *state_lease_queue(const struct state *s, struct str gr
 bool state_lease_cursor(const struct state *s, struct str group, const struct topic *t, uint32_t queue_id,
                         uint64_t *cursor);
 /* Returns how many more leases fit into this queue. From LEVEL_READERS on, an empty one always has room. */
+uint32_t state_lease_capacity(const struct state *s, const struct lease_queue *q);
+/* Limits the memory for leases, on this replica only. The three functions below obey it, and apply does not. */
+void state_lease_set_budget(struct state *s, uint64_t bytes);
+/* Returns the part of the capacity that a leader may use. It follows the same rules, for a smaller table. */
 uint32_t state_lease_room(const struct state *s, const struct lease_queue *q);
 /* Returns the part of that room which a FIFO pop may use; see FIFO_LOOKAHEAD_MAX. */
 uint32_t state_lease_lookahead(const struct state *s, const struct lease_queue *q);

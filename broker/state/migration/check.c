@@ -226,7 +226,7 @@ static void check_lease(struct check *c, const struct checked_op *o)
         fault = "the leases of a queue must ascend";
     else if (op->pop_ms == 0 || op->pop_ms >= INDEX_TIME_END || c->command->lease_ms >= INDEX_TIME_END)
         fault = "its pop time is impossible";
-    else if (++group->leases > state_lease_room(s, stored) ||
+    else if (++group->leases > state_lease_capacity(s, stored) ||
              !leases_have_room(s, c->lease_queues, c->leases))
         fault = "the table of leases is full";
     if (fault)

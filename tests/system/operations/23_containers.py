@@ -52,7 +52,7 @@ def the_host_name_gives_the_id(_):
 
 def only_buffers_follow_the_limit(root):
     broker = {"proposalsMaxBytes", "parkMaxBytes", "readsMaxBytes", "connectionsMaxBytes", "archiveCacheBytes",
-              "archiveObjectBytes"}
+              "archiveObjectBytes", "transactionsMaxBytes", "leasesMaxBytes"}
     for program, mib, keys in (("mqbroker", 256, broker), ("mqnamesrv", 64, {"connectionsMaxBytes"}),
                                ("mqspool", 128, {"connectionsMaxBytes"}),
                                ("mqconsole", 64, {"mirrorMaxBytes", "historyMaxBytes"})):
