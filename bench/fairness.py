@@ -165,7 +165,7 @@ def leases_beside_sends() -> None:
 PAIRS: dict[str, Callable[[], None]] = {"leases": leases_beside_sends}
 
 
-def section() -> None:
+def section(pairs: dict[str, Callable[[], None]]) -> None:
     report.section("a light load beside a heavy one")
-    for name in os.environ.get("FAIRNESS_PAIRS", " ".join(PAIRS)).split():
-        PAIRS[name]()
+    for name in os.environ.get("FAIRNESS_PAIRS", " ".join(pairs)).split():
+        pairs[name]()
