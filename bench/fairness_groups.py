@@ -13,6 +13,8 @@ import zlib
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from functools import partial
+from itertools import batched
+from multiprocessing.synchronize import Event
 from pathlib import Path
 
 import fairness
@@ -26,7 +28,9 @@ GRPC_GROUPS = 100
 LARGE_BODY_BYTES = 4_000_000
 BUSY_SENDS = "-t busy -s 100 -w 64 -r 2000"
 POLL_MS = 15_000
+START_WITHIN_S = 120
 UPDATE_GROUP = 200
+CHANGES_AT_ONCE = 500
 ZLIB_FLAGS = 0x301
 DATA, HEADERS, SETTINGS, WINDOW_UPDATE = 0, 1, 4, 8  # These are types of HTTP/2's frames.
 WINDOW_BYTES = 1 << 30
@@ -50,11 +54,15 @@ def quiet_p99_ms(group: fairness.Group) -> float:
 
 
 @contextmanager
-def in_background(work: Callable[[], None]) -> Iterator[None]:
-    """A process of its own keeps the work out of the measured latency."""
-    process = multiprocessing.get_context("fork").Process(target=work)
+def in_background(work: Callable[[Event], None]) -> Iterator[None]:
+    """A process of its own keeps the work out of the measured latency. It sets the event when all groups have begun."""
+    context = multiprocessing.get_context("fork")
+    has_begun = context.Event()
+    process = context.Process(target=work, args=(has_begun,))
     process.start()
     try:
+        if not has_begun.wait(START_WITHIN_S):
+            raise RuntimeError("the heavy load has not begun")
         yield
         if not process.is_alive():
             raise RuntimeError("the heavy load has failed")
@@ -67,11 +75,15 @@ def prepare(group: fairness.Group, count: int) -> None:
     for topic in "quiet", "busy", "large":
         group.admin("updateTopic", "-t", topic, "-r", "1", "-w", "1")
     with closing(brokers.Client(group.port)) as client:
-        for name in ["readers", *(f"g{number}" for number in range(count))]:
-            client.call(UPDATE_GROUP, body=json.dumps({"groupName": name}).encode())
+        for names in batched(["readers", *(f"g{number}" for number in range(count))], CHANGES_AT_ONCE, strict=False):
+            for name in names:
+                client.send(UPDATE_GROUP, body=json.dumps({"groupName": name}).encode())
+            for _ in names:
+                if (header := client.receive()[0])["code"] != 0:
+                    raise RuntimeError(f"a group was not created: {header}")
 
 
-def compare(name: str, group: fairness.Group, work: Callable[[], None]) -> None:
+def compare(name: str, group: fairness.Group, work: Callable[[Event], None]) -> None:
     plain = [fairness.beside(group, BUSY_SENDS, quiet_p99_ms) for _ in range(RUNS)]
     with in_background(work):
         loaded = [fairness.beside(group, BUSY_SENDS, quiet_p99_ms) for _ in range(RUNS)]
@@ -83,20 +95,26 @@ def compare(name: str, group: fairness.Group, work: Callable[[], None]) -> None:
 # ---- many groups with filters ----
 
 
-def wait_with_filters(port: int, kind: str) -> None:
+def wait_with_filters(port: int, kind: str, has_begun: Event) -> None:
     """Each group has a filter of its own, which no message matches, and always has a pull waiting."""
     client = brokers.Client(port, wait_s=60)
     end = int(client.call(brokers.MAX_OFFSET, {"topic": "busy", "queueId": 0})[0]["offset"])
     waiting: dict[int, tuple[int, int]] = {}  # It has the group's number and offset for each request.
 
-    def pull(number: int, offset: int) -> None:
+    def pull(number: int, offset: int, poll_ms: int = POLL_MS) -> None:
         expression = f"shop = 's{number}'" if kind == "SQL92" else f"s{number}"
-        fields = brokers.pull_fields("busy", 0, offset, suspend_ms=POLL_MS, group=f"g{number}", tags=expression)
+        fields = brokers.pull_fields("busy", 0, offset, suspend_ms=poll_ms, group=f"g{number}", tags=expression)
         client.send(brokers.PULL, fields | {"expressionType": kind})
         waiting[client.opaque] = number, offset
 
+    for numbers in batched(range(FILTERED_GROUPS), CHANGES_AT_ONCE, strict=False):  # A first pull is stored in the log.
+        for number in numbers:
+            pull(number, end, 0)
+        for _ in numbers:
+            del waiting[client.receive()[0]["opaque"]]
     for number in range(FILTERED_GROUPS):
         pull(number, end)
+    has_begun.set()
     while True:
         header = client.receive()[0]
         number, offset = waiting.pop(header["opaque"])
@@ -167,7 +185,7 @@ def read_large_message(sockets: list[socket.socket]) -> None:
                     readers.unregister(key.data)
 
 
-def deliver_large_messages(group: fairness.Group, is_compressed: bool) -> None:
+def deliver_large_messages(group: fairness.Group, is_compressed: bool, has_begun: Event) -> None:
     """Sends one large message after another, each when all groups have read the one before."""
     producer = brokers.Client(group.port)
     fields = {"a": "producers", "b": "large", "c": "TBW102", "d": 1, "e": 0, "g": 1000, "h": 0, "j": 0}
@@ -179,6 +197,7 @@ def deliver_large_messages(group: fairness.Group, is_compressed: bool) -> None:
         read_large_message(sockets)
         for sock in sockets:
             sock.close()
+        has_begun.set()
 
 
 def beside_large_messages() -> None:

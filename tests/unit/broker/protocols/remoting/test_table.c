@@ -393,7 +393,8 @@ START_TEST(at_a_follower)
     rig_settle();
     if (r->who == ANYBODY) {
         rig_expect(1, r->answer);
-        ck_assert_uint_eq(rig.relay_count, 0);
+        /* The leader is told of a member that leaves, because it holds that member's pops. */
+        ck_assert_uint_eq(rig.relay_count, r->code == UNREGISTER_CLIENT);
         return;
     }
     ck_assert(!rig_answered(1));
