@@ -22,7 +22,7 @@ struct disk_space_watch *disk_space_new(const struct front *f);
 /* True when this replica's disk is full; *why says where, how much is free, and how much it takes (lent until the next
  * call). */
 bool disk_space_is_short_here(struct disk_space_watch *w, const char **why);
-/* True when messages are to be refused: for that reason, or because the quorum needs a follower whose log has no room. */
+/* True when messages are to be refused: for that reason, or because the quorum needs a follower without room. */
 bool disk_space_is_short(struct disk_space_watch *w, const char **why);
 /* Returns how many more bytes must be available before messages are taken. */
 uint64_t disk_space_shortfall(const struct disk_space_watch *w, const struct dl_space *space);

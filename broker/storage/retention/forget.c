@@ -55,7 +55,7 @@ void forget_segments(struct dl_node *n, struct dl_store *log, struct state *s, b
         dl_node_trim(n, index);
     dl_store_note_checkpoint(log, state_checkpointed(s));
     dl_store_view(log, &after);
+    /* The leader answers pulls until the state has applied this deletion. */
     if (after.begin > before.begin)
-        state_trim(s,
-                   after.begin_pos); /* The leader answers pulls until the state has caught up with this. */
+        state_trim(s, after.begin_pos);
 }

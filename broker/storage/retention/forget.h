@@ -16,8 +16,8 @@ dl_pos_t forget_limit(const struct dl_node *n, const struct dl_store *log, const
 /* Every replica: segments go that lie before state_log_begin() and before the checkpoint.
  *
  * A follower whose log has no room, or that `needs_room` for a snapshot, may never get the entry that deletes. So it
- * frees what its leader has freed. It keeps its vote: that entry is committed, as is any that has carried owed messages,
- * and a replica cannot lead without them. */
+ * frees what its leader has freed. It keeps its vote: that entry is committed, as is any that has carried owed
+ * messages, and a replica cannot lead without them. */
 void forget_segments(struct dl_node *n, struct dl_store *log, struct state *s, bool needs_room);
 
 #endif

@@ -10,7 +10,7 @@
  *         had not heard
  *       - the leader had led for 30 s, and had heard of no progress of it in that time
  *       - the store's last measurement showed the leader's disk 83 % full, or without room for another segment
- *   B48 a full replica that frees segments before it has applied their deletion frees only what a committed entry deletes
+ *   B48 a full replica frees only what a committed entry deletes, even if it has not applied that entry
  *
  * The checker finds that out from the disks and the messages between replicas, and takes no verdict from retention.
  */
