@@ -143,17 +143,15 @@ def shared(root):
 
 
 def shorter_log(root):
-    """The way out that docs/operate/runbook.md shows: the log forgets, though there is not a byte free."""
+    """The way out that docs/operate/runbook.md shows: the log forgets, though there is not a byte free for the checkpoint
+    that must come first."""
     disk = Disk(os.path.join(root, "disk"), 150)
-    group = group_on(root, [disk] * 3, cleanResourceInterval=100)
+    group = group_on(root, [disk] * 3, cleanResourceInterval=100, checkpointMs=600000)
     fill_with_messages(group, "T")
-    # Only what a checkpoint covers may go, and a fast machine fills this small disk before the first one is due.
-    filled = at(group.leader(), "applied")
-    until(lambda: all(r.metrics()["ledgermq_state_checkpointed_index"] >= filled for r in group.replicas), "a checkpoint")
     disk.fill()
     for r in group.replicas:
         r.stop()
-        r.settings["logMaxBytes"] = "2m"
+        r.settings |= {"logMaxBytes": "2m", "checkpointMs": 1000}
         group.start()
     until(lambda: all(at(r, "begin") > 1 for r in group.replicas), "old segments go")
     sends_again(group, "T")

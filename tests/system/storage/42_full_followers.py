@@ -71,7 +71,7 @@ def catches_up(root, disturb):
     leader, _, full = group.replicas
     overfill(leader, full)
     disturb(full, disks[0])
-    limit_log(leader, 22)
+    limit_log(leader, 16)
     await_caught_up(full, leader)
     assert "has no vote" not in Path(full.log).read_text()
     leader.kill()
@@ -96,6 +96,7 @@ def a_follower_that_restarts_without_a_free_byte_catches_up(root):
         disk.fill()
         replica.kill()
         replica.start()
+        until(lambda: status(replica).get("leader") == "n0", "it follows again")
 
     catches_up(root, restart)
 
