@@ -232,8 +232,8 @@ struct dl_core_view {
     /* Follower: the leader has forgotten this entry and all before it, and our log lacks it. Only a snapshot helps. 0:
      * that is not so, or not known. */
     dl_index_t forgotten;
-    dl_index_t
-        leader_begin;  /* Follower: the first entry that the leader still has, or 0 if that is not known. */
+    /* Follower: the first entry that the leader still has, or 0 if that is not known. */
+    dl_index_t leader_begin;
     bool joined;       /* counts in majorities */
     bool fenced;       /* see dl_hard */
     bool in_doubt;     /* see dl_hard */
