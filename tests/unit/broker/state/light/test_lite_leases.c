@@ -224,6 +224,19 @@ START_TEST(a_change_replaces_the_handle_and_a_renewal_keeps_it)
 }
 END_TEST
 
+/* A stall is measured from that time. A restart forgets it, and the handle's time then stands in. */
+START_TEST(a_new_handle_keeps_the_time_of_the_first_delivery)
+{
+    pop(1, 0);
+    if (_i == 1)
+        restart();
+    EXPECT_OK(ANSWER(CHANGE, 0, .now_ms = 9000));
+    ck_assert_uint_eq(lite_first_ms(delivery(0)), CLOCK_MS);
+    pop(1, 0);
+    ck_assert_uint_eq(lite_first_ms(delivery(0)), CLOCK_MS);
+}
+END_TEST
+
 START_TEST(a_suspension_spares_one_attempt)
 {
     pop(2, 0);
@@ -497,6 +510,7 @@ int main(void)
     tcase_add_test(tc, a_shorter_pop_leaves_the_rest_behind);
     tcase_add_test(tc, the_offset_follows_the_first_open_message);
     tcase_add_test(tc, a_change_replaces_the_handle_and_a_renewal_keeps_it);
+    tcase_add_loop_test(tc, a_new_handle_keeps_the_time_of_the_first_delivery, 0, 2);
     tcase_add_test(tc, a_suspension_spares_one_attempt);
     tcase_add_test(tc, an_invisible_time_begins_when_it_is_first_seen);
     tcase_add_test(tc, a_dead_letter_is_stored_exactly_when_its_message_is_acknowledged);

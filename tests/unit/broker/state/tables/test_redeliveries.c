@@ -1,4 +1,5 @@
 /* test_redeliveries.c - what REDELIVERY and LETTERS_SETTLE store and record, and what they refuse. */
+#include "broker/state/tables/dispositions.h"
 #include "broker/state/tables/redeliveries.h"
 #include "tests/unit/broker/state/records.h"
 
@@ -62,6 +63,8 @@ END_TEST
 START_TEST(only_a_later_round_starts_over)
 {
     EXPECT_OK(replay(2, 7, 1));
+    restart();
+    EXPECT_UNCHANGED(replay(2, 7, 1), RC_SYSTEM_BUSY);
     EXPECT_UNCHANGED(replay(0, 7, 0), RC_SYSTEM_BUSY);
     EXPECT_OK(replay(0, 7, 2));
     EXPECT_OK(replay(2, 7, 2));
@@ -78,7 +81,49 @@ START_TEST(an_impossible_entry_is_refused)
     EXPECT_UNCHANGED(redeliver("T", 0, 7, 0, "T", "ab"), RC_INVALID_PARAMETER);
     EXPECT_UNCHANGED(redeliver("T", 0, 7, 0, RETRY_PREFIX "other", "ab"), RC_INVALID_PARAMETER);
     EXPECT_UNCHANGED(discard(LETTERS, 4), RC_INVALID_PARAMETER);
+    fill_queue("T", 0, 1);
     EXPECT_UNCHANGED(discard("T", 0), RC_INVALID_PARAMETER);
+}
+END_TEST
+
+/* Each place is the first dead letter. */
+static int32_t discard_places(size_t queue_count, size_t offset_count)
+{
+    static uint32_t queues[PLACES_MAX + 1];
+    static uint64_t offsets[PLACES_MAX + 1];
+    return APPLY(LETTERS_SETTLE, LettersSettle, .topic_uid = rig_uid(&rig, LETTERS), .queues = queues,
+                 .n_queues = queue_count, .offsets = offsets, .n_offsets = offset_count, .discards = true);
+}
+
+START_TEST(an_entry_has_a_queue_for_each_offset_and_a_limited_number_of_them)
+{
+    EXPECT_UNCHANGED(discard_places(0, 0), RC_INVALID_PARAMETER);
+    EXPECT_UNCHANGED(discard_places(2, 1), RC_INVALID_PARAMETER);
+    EXPECT_UNCHANGED(discard_places(PLACES_MAX + 1, PLACES_MAX + 1), RC_INVALID_PARAMETER);
+    EXPECT_CHANGED(discard_places(PLACES_MAX, PLACES_MAX));
+}
+END_TEST
+
+START_TEST(nothing_is_stored_or_settled_on_standby_or_without_room_for_its_record)
+{
+    rig.state->migration.phase = MIGRATION_COPYING;
+    EXPECT_UNCHANGED(replay(0, 7, 0), RC_ILLEGAL_OPERATION);
+    rig.state->migration.phase = MIGRATION_NONE;
+    rig.state->dispositions.count += DISPOSITIONS_MAX;
+    EXPECT_UNCHANGED(redeliver(LETTERS, 0, 7, 0, RETRIES, "ab"), RC_ILLEGAL_OPERATION);
+    EXPECT_UNCHANGED(discard(LETTERS, 0), RC_ILLEGAL_OPERATION);
+    rig.state->dispositions.count -= DISPOSITIONS_MAX;
+    EXPECT(end_of(RETRIES, 0) == 0 && state_letters_waiting(rig.state, letters(), 0) == 4);
+}
+END_TEST
+
+/* Verdicts and the trimming of records look for them under this name. */
+START_TEST(a_settled_letter_is_recorded_under_its_group)
+{
+    EXPECT(discard(LETTERS, 0) == 0 && redeliver(LETTERS, 1, 7, 0, RETRIES, "bc") == 0);
+    const struct disposition_queue q = {STR("g"), letters(), 0};
+    ck_assert_uint_eq(state_disposition_count(rig.state, &q, DISPOSITION_DISCARDED, 0, 4), 1);
+    ck_assert_uint_eq(state_disposition_count(rig.state, &q, DISPOSITION_RESENT, 0, 4), 2);
 }
 END_TEST
 
@@ -134,6 +179,9 @@ int main(void)
     tcase_add_loop_test(tc, an_entry_that_overlaps_an_earlier_one_stores_nothing, 0, 2);
     tcase_add_test(tc, only_a_later_round_starts_over);
     tcase_add_test(tc, an_impossible_entry_is_refused);
+    tcase_add_test(tc, an_entry_has_a_queue_for_each_offset_and_a_limited_number_of_them);
+    tcase_add_test(tc, nothing_is_stored_or_settled_on_standby_or_without_room_for_its_record);
+    tcase_add_test(tc, a_settled_letter_is_recorded_under_its_group);
     tcase_add_test(tc, the_replay_that_was_used_longest_ago_is_forgotten);
     tcase_add_loop_test(tc, a_replay_goes_with_its_group_or_topic, 0, 2);
     tcase_add_test(tc, letters_wait_unless_they_are_settled_or_before_an_old_bookmark);
