@@ -411,6 +411,47 @@ START_TEST(test_a_failed_fifo_message_takes_the_rest_of_its_key_back_to_the_brok
 }
 END_TEST
 
+static lmq_consume hold_first_message(void *arg, const lmq_message *m)
+{
+    return lmq_message_queue_offset(m) == 0 ? on_message(arg, m) : LMQ_CONSUMED;
+}
+
+/* The listener stays in message 0. Its lease outlasts the test, so no renewal is due. */
+static void start_stuck_at_first_message(void)
+{
+    make_shared("*", "popInvisibleTime", "600000");
+    b->polls_end_at_once = held = true;
+    b->stored = 1;
+    ck_assert_int_eq(lmq_consumer_start_orderly(consumer, hold_first_message, NULL, &error), LMQ_OK);
+    WAIT_UNTIL(running == 1);
+}
+
+START_TEST(test_a_key_goes_on_when_its_message_is_skipped_while_the_listener_has_it)
+{
+    start_stuck_at_first_message();
+    b->of[0].stale = true;
+    b->stored = 5;
+    WAIT_UNTIL(b->of[2].acks == 1 && b->of[4].acks == 1);
+    ck_assert_int_eq(running, 1);
+    held = false;
+    close_consumer();
+    ck_assert(confirmed == 4 && unconfirmed == 0 && seen_count == 1);
+}
+END_TEST
+
+START_TEST(test_a_key_waits_for_its_message_while_the_broker_renews_the_lease)
+{
+    start_stuck_at_first_message();
+    b->stored = 3;
+    WAIT_UNTIL(b->of[0].renewals == 1);
+    b->stored = 4; /* The acknowledgement of this other key's message follows the renewal's response. */
+    WAIT_UNTIL(b->of[3].acks == 1);
+    ck_assert_int_eq(b->of[2].acks, 0);
+    held = false;
+    WAIT_UNTIL(confirmed == 4);
+}
+END_TEST
+
 /* "Aa" and "BB" have the same hash. */
 static void put_tagged(struct bld *to, int64_t offset)
 {
@@ -472,6 +513,8 @@ int main(void)
     tcase_add_test(t, test_no_more_is_leased_than_the_threshold);
     tcase_add_test(t, test_no_more_is_leased_once_the_bytes_are_at_their_threshold);
     tcase_add_test(t, test_a_failed_fifo_message_takes_the_rest_of_its_key_back_to_the_broker);
+    tcase_add_test(t, test_a_key_goes_on_when_its_message_is_skipped_while_the_listener_has_it);
+    tcase_add_test(t, test_a_key_waits_for_its_message_while_the_broker_renews_the_lease);
     tcase_add_test(t, test_a_message_with_another_tag_is_acknowledged_unseen);
     tcase_add_test(t, test_a_broker_without_pop_is_reported);
     tcase_add_test(t, test_calls_about_queues_are_refused);
