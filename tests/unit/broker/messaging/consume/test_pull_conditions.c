@@ -1,6 +1,7 @@
 /* Pulls under special conditions: guessed offsets, unknown subscriptions, resized topics, budgets and lost clients. */
-#define RIG_MODULES \
-    MODULE_resizer, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, MODULE_second
+#define RIG_MODULES                                                                         \
+    MODULE_resizer, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers, \
+        MODULE_report_handlers, MODULE_second
 #include "broker/messaging/consume/harvest.h"
 #include "broker/messaging/consume/young.h"
 #include "broker/messaging/stats/recent.h"
@@ -35,6 +36,25 @@ START_TEST(a_pull_is_counted_and_recorded)
     uint64_t change = flows_next_change(rig.m.flows);
     expect_next(pull_with(0, 0, "queueId", "1"), RC_PULL_NOT_FOUND, 0);
     ck_assert(flows_changed(rig.m.flows, topic_named("T")->uid, change));
+}
+END_TEST
+
+/* Before its first heartbeat, a Java consumer gets every message and compares the tags itself. */
+START_TEST(the_record_of_a_pull_says_whether_the_broker_knew_its_filter)
+{
+    bool is_known = _i;
+    rig.language = LANG_JAVA;
+    if (is_known)
+        heartbeat("c", "g", PUSHES, "T", "a");
+    finds(pull_with(0, COMMITS, "commitOffset", "0"), 5);
+    succeeds(call(MESSAGE_RECENT, "topic", "T", "queueId", "0", "queueOffset", "0"));
+    struct json_doc *doc;
+    struct err err;
+    ck_assert_int_eq(json_parse(rig_answer(ASKED)->body, 100, &doc, &err), 0);
+    const struct json *pull = json_first(json_root(doc), "pulls");
+    ck_assert(json_get_bool(pull, "given", false));
+    ck_assert_int_eq(json_get_bool(pull, "lacksFilter", false), !is_known);
+    json_free(doc);
 }
 END_TEST
 
@@ -541,6 +561,7 @@ int main(void)
     Suite *suite = suite_create("consume/pull_conditions");
     TCase *tc = clocked_case(suite, begin);
     tcase_add_test(tc, a_pull_is_counted_and_recorded);
+    tcase_add_loop_test(tc, the_record_of_a_pull_says_whether_the_broker_knew_its_filter, 0, 2);
     tcase_add_test(tc, a_consumer_that_has_guessed_its_start_is_sent_to_the_groups_offset);
     tcase_add_loop_test(tc, a_negative_offset_leads_to_the_groups_and_is_not_counted_as_late, 0, 2);
     tcase_add_loop_test(tc, a_pull_gets_no_message_before_its_place_is_stored, 0, 3);
