@@ -133,7 +133,7 @@ static void commit(const char *group, const char *offset)
 START_TEST(many_groups_with_dead_letters)
 {
     char topic[32];
-    rig.settings.metrics_series_max = 501;
+    rig.settings.metrics_series_max = 1001; /* Each group has two series, and one with letters has a third. */
     for (uint32_t i = 0; i < 500; i++) {
         snprintf(topic, sizeof topic, "%s%03u", DLQ_PREFIX, i);
         make_topic(topic, 2);
@@ -147,8 +147,10 @@ START_TEST(many_groups_with_dead_letters)
     expect("ledgermq_metrics_left_out" ROCKETMQ "} 0\n");
     make_topic(DLQ_PREFIX "500", 2);
     count_page(INVENTORY_MAIN, NULL, 0);
-    ck_assert_uint_eq(rows_of("rocketmq_send_to_dlq_messages_total{"), 500);
-    expect("ledgermq_metrics_left_out" ROCKETMQ "} 1\n");
+    ck_assert_uint_eq(
+        rows_of("rocketmq_send_to_dlq_messages_total{") + rows_of("ledgermq_dead_letters_waiting{"), 1000);
+    expect("ledgermq_dead_letters_waiting" ROCKETMQ ",consumer_group=\"000\"} 2\n");
+    expect("ledgermq_metrics_left_out" ROCKETMQ "} 2\n");
     rig_store_at(DLQ_PREFIX "500", 0, clock_wall_ms());
     count_page(INVENTORY_MAIN, NULL, 0);
     expect("ledgermq_dead_letter_age_seconds" ROCKETMQ ",consumer_group=\"500\"} ");
