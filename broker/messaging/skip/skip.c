@@ -25,7 +25,7 @@
 struct skip {
     const struct skipping *skipping;
     struct pending *request;
-    struct skip_order order;
+    struct skip_args args;
     uint32_t topic_uid;
     struct clients *remote;
     struct buf *bytes; /* It holds `message`, once that has been read. */
@@ -77,8 +77,8 @@ static void answer(struct skip *k)
     struct jw w = jw_of(&body);
     jw_object(&w);
     jw_put_cstr(&w, "state", states[plan->state]);
-    if (k->order.position < 0)
-        jw_put_i64(&w, "offset", k->order.offset);
+    if (k->args.position < 0)
+        jw_put_i64(&w, "offset", k->args.offset);
     jw_put_str(&w, "msgId", message_property(k->message.properties, PROP_UNIQ_KEY));
     jw_put_str(&w, "keys", message_property(k->message.properties, "KEYS"));
     jw_put_cstr(&w, "client", plan->client);
@@ -102,13 +102,13 @@ static void answer(struct skip *k)
 static void tell_to_drop(const struct skip *k)
 {
     const struct front *f = k->skipping->f;
-    struct str group = str_of(k->order.group);
-    const struct client *member = skip_plan_member(f, k->remote, group, str_of(k->order.client));
+    struct str group = str_of(k->args.group);
+    const struct client *member = skip_plan_member(f, k->remote, group, str_of(k->args.client));
     if (!member)
         return; /* It has left, and the queue's next owner is not given the message. */
     struct remoting_out out;
     remoting_request(&out, REMOTING_JSON, RESET_CONSUMER_CLIENT_OFFSET, 0, true);
-    remoting_put_str(&out, "topic", str_of(k->order.topic));
+    remoting_put_str(&out, "topic", str_of(k->args.topic));
     remoting_put_str(&out, "group", group);
     remoting_put_i64(&out, FIELD_SKIPPED_POSITION, (int64_t)k->message.position);
     remoting_put_i64(&out, FIELD_SKIPPED_STORE_MS, (int64_t)k->message.store_ms);
@@ -124,15 +124,15 @@ static void announce_reset(struct skip *k, dl_index_t entry)
     const struct front *f = k->skipping->f;
     const struct topic *t = state_topic_by_uid(f->state, k->topic_uid);
     const struct reset_mark *mark =
-        state_reset_mark(f->state, str_of(k->order.group), str_of(k->order.topic), k->order.queue_id);
+        state_reset_mark(f->state, str_of(k->args.group), str_of(k->args.topic), k->args.queue_id);
     if (!t || !mark || mark->entry != entry)
         return;
     struct reset *r = reset_new(f, k->skipping->resetting);
-    memcpy(r->group, k->order.group, sizeof r->group);
+    memcpy(r->group, k->args.group, sizeof r->group);
     r->time_ms = -1;
     r->remote = k->remote;
     k->remote = NULL;
-    if (reset_add(r, t, k->order.queue_id, (int64_t)mark->offset, &(struct err){0}) == 0)
+    if (reset_add(r, t, k->args.queue_id, (int64_t)mark->offset, &(struct err){0}) == 0)
         reset_notices_add(k->skipping->resetting->reset_notices, r, entry);
     reset_free(r);
 }
@@ -146,8 +146,8 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
         end(k);
         return;
     }
-    LOG_INFO("message skipped", "group=%s topic=%s queue=%u offset=%lld position=%llu", k->order.group,
-             k->order.topic, k->order.queue_id, (long long)k->order.offset,
+    LOG_INFO("message skipped", "group=%s topic=%s queue=%u offset=%lld position=%llu", k->args.group,
+             k->args.topic, k->args.queue_id, (long long)k->args.offset,
              (unsigned long long)k->message.position);
     if (k->plan.resets)
         announce_reset(k, e->index);
@@ -159,16 +159,15 @@ static void on_decided(void *ctx, int err, const struct dl_entry *e, const struc
 /* Adds to the plan what the consumer has told. Fails if another consumer, or another start, has the queue by now. */
 static int take_consumers_word(struct skip *k, struct err *err)
 {
-    const struct skip_order *order = &k->order;
+    const struct skip_args *args = &k->args;
     struct skip_plan *plan = &k->plan;
-    if (!plan->is_in_memory || (!order->client_drops && order->finished_end <= plan->resume_offset))
+    if (!plan->is_in_memory || (!args->client_drops && args->finished_end <= plan->resume_offset))
         return 0;
-    if ((plan->client[0] && strcmp(plan->client, order->client) != 0) ||
-        (!order->client_drops &&
-         (order->finished_end > plan->received_end || order->rewinds != plan->rewinds)))
+    if ((plan->client[0] && strcmp(plan->client, args->client) != 0) ||
+        (!args->client_drops && (args->finished_end > plan->received_end || args->rewinds != plan->rewinds)))
         return err_set(err, ERR_INVALID, "nothing was skipped: the queue has just changed hands; try again");
-    plan->resets = !order->client_drops;
-    plan->resume_offset = MAX(plan->resume_offset, order->finished_end);
+    plan->resets = !args->client_drops;
+    plan->resume_offset = MAX(plan->resume_offset, args->finished_end);
     return 0;
 }
 
@@ -181,7 +180,7 @@ static void propose_skip(struct skip *k, const struct skip_target *target)
     char lite_topic[LITE_TOPIC_MAX + 1];
     ENSURE(str_copy(plan->lite_topic, lite_topic, sizeof lite_topic)); /* A lite topic of this name exists. */
     ENSURE(target->topic);
-    command.group = k->order.group;
+    command.group = k->args.group;
     command.topic_uid = target->topic->uid;
     command.queue_id = target->queue_id;
     command.offset = target->offset;
@@ -203,21 +202,21 @@ static void propose_skip(struct skip *k, const struct skip_target *target)
 
 static void plan_and_skip(struct skip *k, struct skip_target target)
 {
-    target.group = str_of(k->order.group);
+    target.group = str_of(k->args.group);
     target.message = &k->message;
     target.remote = k->remote;
     struct err err;
     int rc = target.topic
                  ? skip_plan_make(k->skipping->resetting, k->skipping->delays, &target, &k->plan, &err)
-                 : err_set(&err, ERR_INVALID, "topic %s has been deleted", k->order.topic);
-    if (rc == 0 && !k->order.dry_run && k->plan.state == SKIP_FINISHED)
+                 : err_set(&err, ERR_INVALID, "topic %s has been deleted", k->args.topic);
+    if (rc == 0 && !k->args.dry_run && k->plan.state == SKIP_FINISHED)
         rc = err_set(&err, ERR_INVALID, "nothing was skipped: group %s has gone past the message",
-                     k->order.group);
-    if (rc == 0 && !k->order.dry_run)
+                     k->args.group);
+    if (rc == 0 && !k->args.dry_run)
         rc = take_consumers_word(k, &err);
     if (rc != 0)
         refuse(k, &err);
-    else if (k->order.dry_run || (k->plan.state == SKIP_SKIPPED && !k->plan.resets && !k->plan.is_in_memory))
+    else if (k->args.dry_run || (k->plan.state == SKIP_SKIPPED && !k->plan.resets && !k->plan.is_in_memory))
         answer(k);
     else
         propose_skip(k, &target);
@@ -229,7 +228,7 @@ static void refuse_unread(struct skip *k, int rc)
 {
     struct err err;
     if (rc == 0 || rc == ERR_NOT_FOUND)
-        err_set(&err, ERR_INVALID, "topic %s has no such message", k->order.topic);
+        err_set(&err, ERR_INVALID, "topic %s has no such message", k->args.topic);
     else
         err_set(&err, rc, "the message cannot be read: %s", err_text(rc));
     refuse(k, &err);
@@ -248,7 +247,7 @@ static void on_retry_fetched(void *arg, int rc, struct buf *bytes, const struct 
         return;
     /* The request is authorized for the topic that it names, so the retry must be on its way there. */
     if (rc != 0 || !str_is(m->topic, TOPIC_DELAYED) ||
-        !str_is(message_property(m->properties, PROP_REAL_TOPIC), k->order.topic)) {
+        !str_is(message_property(m->properties, PROP_REAL_TOPIC), k->args.topic)) {
         refuse_unread(k, rc);
         return;
     }
@@ -267,8 +266,7 @@ static void on_read(void *arg, const struct crop *crop)
     if (has_given_back(k))
         return;
     if (crop->err == ERR_AGAIN) {
-        int rc =
-            state_load_rows(state, str_of(k->order.topic), k->order.queue_id, crop->next, read_message, k);
+        int rc = state_load_rows(state, str_of(k->args.topic), k->args.queue_id, crop->next, read_message, k);
         if (rc != 0)
             refuse_unread(k, rc);
     } else if (crop->count == 0) {
@@ -276,8 +274,8 @@ static void on_read(void *arg, const struct crop *crop)
     } else {
         keep_message(k, crop->body);
         plan_and_skip(k, (struct skip_target){.topic = state_topic_by_uid(state, k->topic_uid),
-                                              .queue_id = k->order.queue_id,
-                                              .offset = (uint64_t)k->order.offset,
+                                              .queue_id = k->args.queue_id,
+                                              .offset = (uint64_t)k->args.offset,
                                               .position = crop->position});
     }
 }
@@ -286,33 +284,32 @@ static void read_message(void *arg, int rc)
 {
     struct skip *k = arg;
     const struct front *f = k->skipping->f;
-    struct skip_order *order = &k->order;
+    struct skip_args *args = &k->args;
     if (has_given_back(k))
         return;
-    const struct topic *t = state_topic(f->state, str_of(order->topic));
+    const struct topic *t = state_topic(f->state, str_of(args->topic));
     uint64_t min, max;
-    if (rc != 0 || !t ||
-        state_queue_bounds(f->state, str_of(order->topic), order->queue_id, &min, &max) != 0) {
+    if (rc != 0 || !t || state_queue_bounds(f->state, str_of(args->topic), args->queue_id, &min, &max) != 0) {
         refuse_unread(k, rc);
         return;
     }
-    if (order->offset < 0) {
-        struct lag lag = lag_as_committed(k->skipping->resetting->group_progress, str_of(order->group), t,
-                                          order->queue_id);
-        order->offset = (int64_t)place_stalled_offset(&lag.place);
+    if (args->offset < 0) {
+        struct lag lag =
+            lag_as_committed(k->skipping->resetting->group_progress, str_of(args->group), t, args->queue_id);
+        args->offset = (int64_t)place_stalled_offset(&lag.place);
     }
-    if ((uint64_t)order->offset < min || (uint64_t)order->offset >= max) {
+    if ((uint64_t)args->offset < min || (uint64_t)args->offset >= max) {
         refuse_unread(k, 0);
         return;
     }
     k->topic_uid = t->uid;
     harvest_start(f, k->skipping->resetting->group_progress,
-                  &(struct harvest_order){.group = str_of(order->group),
-                                          .topic = str_of(order->topic),
+                  &(struct harvest_order){.group = str_of(args->group),
+                                          .topic = str_of(args->topic),
                                           .topic_uid = t->uid,
-                                          .queue_id = order->queue_id,
-                                          .from = (uint64_t)order->offset,
-                                          .end = (uint64_t)order->offset + 1,
+                                          .queue_id = args->queue_id,
+                                          .from = (uint64_t)args->offset,
+                                          .end = (uint64_t)args->offset + 1,
                                           .count_max = 1,
                                           .keeps_skipped = true,
                                           .done = on_read,
@@ -324,15 +321,15 @@ static void on_members(void *ctx, struct clients *remote)
     struct skip *k = ctx;
     const struct front *f = k->skipping->f;
     k->remote = remote;
-    if (k->order.position < 0)
+    if (k->args.position < 0)
         read_message(k, 0);
     else if (!has_given_back(k))
-        fetch_for_client(f->state, f->store, (uint64_t)k->order.position, on_retry_fetched, k);
+        fetch_for_client(f->state, f->store, (uint64_t)k->args.position, on_retry_fetched, k);
 }
 
-void skip_start(const struct skipping *skipping, const struct request *req, const struct skip_order *order)
+void skip_start(const struct skipping *skipping, const struct request *req, const struct skip_args *args)
 {
     struct skip *k = mem_new(1, sizeof *k);
-    *k = (struct skip){.skipping = skipping, .request = gate_keep(req), .order = *order};
-    remote_members_find(skipping->resetting->remote_members, str_of(order->group), on_members, k);
+    *k = (struct skip){.skipping = skipping, .request = gate_keep(req), .args = *args};
+    remote_members_find(skipping->resetting->remote_members, str_of(args->group), on_members, k);
 }

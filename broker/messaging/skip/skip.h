@@ -11,7 +11,7 @@
 
 #include "broker/messaging/skip/skip_plan.h"
 
-struct skip_order {
+struct skip_args {
     char group[GROUP_NAME_MAX + 1], topic[TOPIC_NAME_MAX + 1];
     uint32_t queue_id;
     int64_t offset; /* -1 stands for the message that the queue waits for. */
@@ -32,8 +32,8 @@ struct skipping {
     const struct delay_levels *delays;
 };
 
-/* Serves the order, and answers the request, now or later. The group's name is valid. */
-void skip_start(const struct skipping *skipping, const struct request *req, const struct skip_order *order);
+/* Skips the message, and answers the request, now or later. The group's name is valid. */
+void skip_start(const struct skipping *skipping, const struct request *req, const struct skip_args *args);
 /* The handler of SKIP_MESSAGE in requests.def. */
 void handle_skip(struct request *req);
 
