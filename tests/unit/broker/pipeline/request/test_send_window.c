@@ -38,7 +38,8 @@ static struct outcome run_for(struct link link, uint64_t duration_us)
         send_window_leave(&window, link.weight);
         send_window_end_round(&window, now_us);
     }
-    return (struct outcome){(left - first) * link.entry_us * 100 / duration_us, sum / (left - first)};
+    uint64_t count = MAX(left - first, 1);
+    return (struct outcome){count * link.entry_us * 100 / duration_us, sum / count};
 }
 
 #define SMALL_SENDS (UINT64_C(7) * (1024 + SEND_WINDOW_REQUEST_WEIGHT)) /* They share an entry. */
