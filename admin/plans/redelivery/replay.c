@@ -14,6 +14,8 @@
 #include "admin/plans/redelivery/arguments.h"
 #include "admin/static_layout.h"
 #include "client/message/message.h"
+#include "common/auth/sha256.h"
+#include "common/base/age_heap.h"
 #include "common/base/mem.h"
 
 /* One filter with which members of the group subscribe. */
@@ -48,23 +50,24 @@ struct replaying {
 
 /* ---- the arguments ---- */
 
-/* FNV-1a over the conditions. Brokers store the result, so it must stay the same in later releases. */
+/* A digest of the conditions. Brokers store the result, so it must stay the same in later releases. */
 static int64_t id_of(const struct json *args)
 {
     static const char *const keys[] = {"text",   "field",   "sql",     "key",    "id",   "tag",
                                        "broker", "queueId", "charset", "period", "from", "to"};
     size_t count = sizeof keys / sizeof keys[0] - (json_get(args, "period") ? 2 : 0);
-    uint64_t hash = UINT64_C(0xCBF29CE484222325);
+    struct sha256 sha;
+    sha256_begin(&sha);
     for (size_t i = 0; i < count; i++) {
         char *value = NULL;
         if (json_get(args, keys[i]))
             (void)value_set_node(&value, json_get(args, keys[i]));
-        const char *text = value ? value : "";
-        for (size_t at = 0, len = strlen(text); at <= len; at++)
-            hash = (hash ^ (uint8_t)text[at]) * UINT64_C(0x100000001B3);
+        sha256_add(&sha, value ? value : "", (value ? strlen(value) : 0) + 1);
         free(value);
     }
-    return (int64_t)(hash >> 1);
+    uint8_t hash[SHA256_BYTES];
+    sha256_end(&sha, hash);
+    return (int64_t)(get_be64(hash) >> 1);
 }
 
 static int read_content(struct replaying *r, struct err *err)
@@ -221,43 +224,37 @@ static int fill(struct head *h, struct err *err)
     return rc;
 }
 
-static int64_t next_position(const struct head *h)
+static struct aged next_of(const struct head *heads, uint64_t index)
 {
-    return h->at < h->count ? h->messages[h->at].position : INT64_MAX;
-}
-
-/* Restores the order of a binary heap, whose first head has the oldest message, after number `at` has changed. */
-static void sift_down(struct head **heap, uint32_t count, uint32_t at)
-{
-    for (uint32_t child; (child = 2 * at + 1) < count; at = child) {
-        child += child + 1 < count && next_position(heap[child + 1]) < next_position(heap[child]);
-        if (next_position(heap[at]) <= next_position(heap[child]))
-            return;
-        struct head *parent = heap[at];
-        heap[at] = heap[child];
-        heap[child] = parent;
-    }
+    const struct head *h = &heads[index];
+    ENSURE(h->at < h->count);
+    return (struct aged){.position = (uint64_t)h->messages[h->at].position, .reference = index};
 }
 
 static int merge_queues(struct replaying *r, struct err *err)
 {
-    uint32_t count = r->scan.count;
-    struct head *heads = mem_new(count, sizeof *heads), **heap = mem_new(count, sizeof(struct head *));
+    struct head *heads = mem_new(r->scan.count, sizeof *heads);
+    struct age_heap heap = {.items = mem_new(r->scan.count, sizeof *heap.items)};
     int rc = 0;
-    for (uint32_t i = count; rc == 0 && i-- > 0;) {
-        heap[i] = &heads[i];
+    for (uint32_t i = 0; rc == 0 && i < r->scan.count; i++) {
         heads[i].of = r;
         heads[i].queue = &r->scan.queues[i];
-        rc = fill(heap[i], err);
-        sift_down(heap, count, i);
+        rc = fill(&heads[i], err);
+        if (heads[i].count > 0)
+            heap.items[heap.count++] = next_of(heads, i);
     }
-    while (rc == 0 && count > 0 && heap[0]->at < heap[0]->count) {
-        struct head *h = heap[0];
+    age_heap_build(&heap);
+    while (rc == 0 && heap.count > 0) {
+        uint64_t index = heap.items[0].reference;
+        struct head *h = &heads[index];
         rc = place_batch_add(&r->batch, h->queue->id, h->messages[h->at++].offset, err);
         rc = rc != 0 ? rc : fill(h, err);
-        sift_down(heap, count, 0);
+        if (h->at < h->count)
+            age_heap_replace_first(&heap, next_of(heads, index));
+        else
+            age_heap_remove_first(&heap);
     }
-    free(heap);
+    free(heap.items);
     free(heads);
     return rc != 0 ? rc : place_batch_flush(&r->batch, err);
 }

@@ -7,8 +7,8 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "common/base/age_heap.h"
 #include "common/base/mem.h"
-#include "tools/mqmigrate/export/age_heap.h"
 #include "tools/mqmigrate/live/master_queues.h"
 
 #define AHEAD_BYTES_MAX   (32u << 20) /* Limits the messages that are pulled ahead, in all queues together. */

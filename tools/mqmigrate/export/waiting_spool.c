@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "common/auth/sha256.h"
+#include "common/base/age_heap.h"
 #include "common/base/clock.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
-#include "tools/mqmigrate/export/age_heap.h"
 #include "tools/mqmigrate/store/store_path.h"
 
 #define LEVEL_SKEW_MS 1000u /* A delayed message's two times come from separate readings of the clock. */

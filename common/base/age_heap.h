@@ -1,6 +1,6 @@
 /* age_heap.h - a binary heap that has the oldest message in items[0]. The caller owns the array. */
-#ifndef MQMIGRATE_AGE_HEAP_H
-#define MQMIGRATE_AGE_HEAP_H
+#ifndef COMMON_AGE_HEAP_H
+#define COMMON_AGE_HEAP_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
 /* age_heap.c - a binary heap of messages by store time and position. */
-#include "tools/mqmigrate/export/age_heap.h"
+#include "common/base/age_heap.h"
 
 bool age_heap_is_older(const struct aged *a, const struct aged *b)
 {
