@@ -58,8 +58,8 @@ struct memory_plan container_memory_plan(const struct conf *conf)
                     {"parkMaxBytes", 10, 16},
                     {"readsMaxBytes", 10, 16},
                     {"connectionsMaxBytes", 30, 32},
-                    {"transactionsMaxBytes", 8, 4},
-                    {"leasesMaxBytes", 8, 4},
+                    {"transactionsMaxBytes", 6, 4},
+                    {"leasesMaxBytes", 6, 4},
                     {"archiveCacheBytes", 5, 4},
                     {"archiveObjectBytes", 2, 2}},
     };

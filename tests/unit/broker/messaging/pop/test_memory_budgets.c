@@ -16,6 +16,10 @@ START_TEST(pops_wait_when_leases_fill_their_budget)
     ack(RC_SUCCESS, handle_of(HELD, 0));
     rig_settle_until(rig_answered(HELD + 2));
     ck_assert_uint_eq(count_popped(HELD + 2), 1);
+    state_lease_set_budget(rig.f.state, UINT64_C(42) * LEASE_MEMORY_BYTES);
+    ck_assert_uint_eq(state_lease_room(rig.f.state, NULL), 32);
+    state_lease_set_budget(rig.f.state, UINT64_C(40) * LEASE_MEMORY_BYTES);
+    ck_assert_uint_eq(state_lease_room(rig.f.state, NULL), 1);
 }
 END_TEST
 
