@@ -310,7 +310,7 @@ const struct conf_row settings_rows[] = {
                  "how long other requests wait for a leader"),
     CONF_SIZE_ROW("parkMaxBytes", park_max_bytes, "33554432", 64 * KIB, 4096 * MIB,
                   "total size of requests waiting for a leader or for room; acks may exceed it by a quarter"),
-    CONF_SIZE_ROW("transactionsMaxBytes", transactions_max_bytes, "4g", 64 * KIB, 65536 * MIB,
+    CONF_SIZE_ROW("transactionsMaxBytes", transactions_max_bytes, "3g", 64 * KIB, 65536 * MIB,
                   "memory for undecided transactions, 256 bytes each; beyond it new ones are refused"),
     CONF_SIZE_ROW("leasesMaxBytes", leases_max_bytes, "1g", 64 * KIB, 65536 * MIB,
                   "memory for unacknowledged POP messages, 192 bytes each; beyond it pops wait"),
