@@ -181,11 +181,19 @@ static void fail_queued(struct proposals *ps, int err)
     }
 }
 
+/* Sends that overflow proposalsMaxBytes may be refused, so the window yields when the queue could not double. */
+static void yield_if_crowded(struct proposals *ps)
+{
+    if (ps->queued_bytes > 0 && !proposals_have_room(ps, CMD_MESSAGES, ps->queued_bytes))
+        release_held(ps, UINT64_MAX);
+}
+
 static void on_resume(void *self, const struct front_event *)
 {
     struct proposals *ps = self;
     if (window_applies(ps))
         send_window_end_round(&ps->window, clock_mono_us());
+    yield_if_crowded(ps);
     submit_queued(ps);
 }
 
@@ -285,6 +293,7 @@ static void propose_send(struct proposals *ps, struct proposal *p)
         enqueue(ps, p, PROPOSAL_HELD);
     else
         refuse(ps, p, ERR_BUSY);
+    yield_if_crowded(ps);
 }
 
 static void propose_other(struct proposals *ps, struct proposal *p)

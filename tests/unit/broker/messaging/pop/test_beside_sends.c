@@ -83,6 +83,17 @@ START_TEST(a_send_is_held_for_half_of_its_time_at_most)
 }
 END_TEST
 
+START_TEST(the_window_yields_before_sends_run_out_of_room)
+{
+    ck_assert_uint_lt(flood(), SENDS);
+    uint64_t held_bytes = proposals_queued_bytes(rig.f.proposals);
+    rig.room_bytes = (uint32_t)(PROPOSALS_RESERVE_BYTES + 2 * held_bytes) - (uint32_t)_i;
+    modules_on_applied(&rig.m);
+    ck_assert_uint_eq(proposals_queued_bytes(rig.f.proposals), _i ? 0 : held_bytes);
+    expect_sends_in_order();
+}
+END_TEST
+
 START_TEST(consumers_have_room_that_sends_cannot_take)
 {
     put_each("ab", "");
@@ -128,6 +139,7 @@ int main(void)
     tcase_add_test(all, a_deletion_stays_behind_held_sends);
     tcase_add_loop_test(all, held_sends_do_not_overtake_lost_ones, 0, 2);
     tcase_add_test(all, a_send_is_held_for_half_of_its_time_at_most);
+    tcase_add_loop_test(all, the_window_yields_before_sends_run_out_of_room, 0, 2);
     tcase_add_test(all, consumers_have_room_that_sends_cannot_take);
     tcase_add_loop_test(all, an_ack_waits_for_room_in_the_log, 0, 2);
     return run_suite(suite);
