@@ -39,8 +39,10 @@ static void drop(struct inflater *inflater, struct result *r)
 static void drop_all(void *arg)
 {
     struct inflater *inflater = arg;
+    /* NOLINTBEGIN(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
     while (inflater->results)
         drop(inflater, inflater->results);
+    /* NOLINTEND(clang-analyzer-unix.Malloc) */
 }
 
 static struct result *find(const struct inflater *inflater, struct str body, uint32_t hash)
