@@ -525,10 +525,30 @@ static void apply_reset(struct state *s, const struct entry *e, const ProtobufCM
 
 /* ---- the table ---- */
 
+/* A group also passes a message that becomes a dead letter. Without its letters, its offsets prove no consumption. */
+static void forget_proof(struct state *s, struct str group)
+{
+    const struct group_cursors *g = group_find(s, group);
+    for (struct cursors *c = g ? g->list : NULL; c; c = c->group_next)
+        for (uint32_t i = 0; i < c->p.count; i++) {
+            const struct disposition_queue q = {c->p.group, c->p.topic, c->rows[i].queue_id};
+            dispositions_erase(s, &q, 0, UINT64_MAX,
+                               DISPOSITION_BIT(DISPOSITION_CONSUMED) |
+                                   DISPOSITION_BIT(DISPOSITION_FIRST_COMMIT));
+            c->is_accounted[i] = false;
+            cursor_save(s, c, &c->rows[i]);
+        }
+}
+
 static void drop_topic(struct state *s, struct topic_rec *t)
 {
     while (t->cursors)
         cursors_remove(s, t->cursors);
+    bool has_had_messages = false;
+    for (uint32_t id = 0; id < t->t.queue_count; id++)
+        has_had_messages |= t->queues[id].max > 0;
+    if (s->level >= LEVEL_OWED && has_had_messages && str_starts(str_of(t->t.name), DLQ_PREFIX))
+        forget_proof(s, str_of(t->t.name + strlen(DLQ_PREFIX)));
 }
 
 static void drop_group(struct state *s, struct str group, bool clean_offsets)

@@ -307,6 +307,27 @@ def test_an_expired_letter_leaves_no_proof_of_consumption(root):
     assert reasons == ["beyond", "committed"], reasons
 
 
+def test_deleted_letters_leave_no_proof_of_consumption(root):
+    def state(name):
+        return next(g["state"] for g in value("message", "describe", "T", name)["groups"] if g["group"] == "g")
+
+    def commit(offset):
+        queue = {"consumerGroup": "g", "topic": "T", "queueId": 0, "bname": "broker-s"}
+        client.call(OFFSET_PUT, queue | {"commitOffset": offset})
+
+    _, client = start(root)
+    make_topic(client, "T")
+    commit(0)
+    make_letters(client, "g", 1)
+    commit(1)
+    assert state("ID0") == "dead"
+    admin("deleteTopic", "-c", "DefaultCluster", "-t", "%DLQ%g")
+    client.mail("T", b"1", UNIQ_KEY="ID1")
+    commit(2)
+    states_now = [state("ID0"), state("ID1")]
+    assert states_now == ["passed", "finished"], states_now
+
+
 def test_a_replay_goes_on_at_the_next_leader(root):
     """Its messages need several entries."""
     group = mqadmin.start(root)
