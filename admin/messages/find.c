@@ -188,7 +188,8 @@ int find_copy(struct site site, const struct route_broker *b, const char *topic,
     if (best)
         take_copy(best, out);
     else if (rc == 0)
-        rc = err_set(err, ERR_NOT_FOUND, "%s is not among the messages of topic %s", want->name, topic);
+        rc = err_set(err, ERR_NOT_FOUND, "%s is not among the messages of topic %s on %s", want->name, topic,
+                     b->name);
     search_release(&s);
     return rc;
 }
