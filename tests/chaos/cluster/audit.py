@@ -12,7 +12,7 @@ from servers import PATIENCE_S
 
 HEALING_ROUNDS = 3  # One remedy can call for another.
 CLIENT_ROUNDS = 10  # Consumers work once in each attempt, so they get this many however slow the other checks are.
-FILTER_KEPT_S = 120  # A former member's filter can hold a queue for so long, which no step of the clocks shortens.
+FILTER_KEPT_S = 660  # After a change of leader, the newest filter of former members can hold a key for so long.
 DAMAGES_ARCHIVE = ("loseObject", "failBucket")
 ENDED_BY_AUDIT = {"objectLost", "freshNameserver"}
 
