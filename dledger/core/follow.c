@@ -163,18 +163,21 @@ void follow_on_push(struct dl_core *core, const struct dl_event *event)
         return;
     doubt_on_push(core, msg);
     core->leader_promoted = msg->promoted;
-    if (req->push != DL_PUSH_APPEND) {
+    if (req->push != DL_PUSH_APPEND)
         core->source = req->source;
+    /* A probe also reaches a store of another history, for which the leader's beginning means nothing. */
+    if (req->push == DL_PUSH_COMMIT)
         core->leader_begin = req->begin;
-    }
     /* Our disk still writes entries that must go. We ask for the leader's when it has finished
      * (follow_on_persisted). */
     if (req->push == DL_PUSH_APPEND && core->conflict_waits)
         return;
     if (!agrees_at_prev(core, req)) {
         /* The leader asks about the last entry that it has forgotten, and goes no further back. */
-        if (req->push == DL_PUSH_COMPARE && req->begin == req->prev_index + 1)
+        if (req->push == DL_PUSH_COMPARE && req->begin == req->prev_index + 1) {
             core->forgotten = req->prev_index;
+            core->leader_begin = req->begin;
+        }
         /* Say where to ask next (paper, end of 5.3). Terms never fall along a log, so before an entry of term 4 the
          * leader has none of term 5: our last entry of a term up to prev_term is the first that both logs can have. */
         dl_index_t hint = trail_agree(&core->trail, req->prev_index, req->prev_term);

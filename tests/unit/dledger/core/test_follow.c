@@ -92,6 +92,32 @@ START_TEST(the_leader_has_forgotten_what_is_missing)
 }
 END_TEST
 
+/* A full follower trims its log to that beginning, which must not happen to a store that the leader leaves out. */
+START_TEST(the_beginning_of_another_history_is_not_believed)
+{
+    struct one o = one_new((struct one_opts){
+        .hard = {.term = 2, .vote = DL_NOBODY, .joined = true}, .terms = ones, .count = 4, .commit = 4});
+    compare(&o, 2, 2, 3, 3); /* Its third entry is of term 2, and ours is committed with term 1. */
+    ck_assert_uint_eq(one_view(&o).leader_begin, 0);
+    compare(&o, 2, 2, 20, 3);
+    ck_assert_uint_eq(one_view(&o).leader_begin, 0);
+    one_free(&o);
+}
+END_TEST
+
+START_TEST(the_leaders_beginning_counts_in_a_heartbeat_or_if_only_a_snapshot_helps)
+{
+    struct one o = follower();
+    const struct dl_push_req heartbeat = {
+        .push = DL_PUSH_COMMIT, .prev_index = 4, .prev_term = 1, .begin = 3, .sent_ms = o.now_ms};
+    one_hear(&o, (struct dl_msg){DL_MSG_PUSH_REQ, 2, .term = 2, .push_req = heartbeat});
+    ck_assert_uint_eq(one_view(&o).leader_begin, 3);
+    compare(&o, 2, 2, 9, 10);
+    ck_assert_uint_eq(one_view(&o).leader_begin, 10);
+    one_free(&o);
+}
+END_TEST
+
 START_TEST(another_leader_verifies_anew)
 {
     struct one o = follower();
@@ -445,4 +471,5 @@ ONE_MAIN("follow", acknowledges_what_is_persisted, never_beyond_what_is_verified
          what_is_committed_cannot_be_questioned, entries_before_the_log_are_taken_for_equal,
          an_old_leader_is_told, absurd_pushes_are_ignored, one_leader_per_term,
          a_leader_that_we_know_as_a_learner_is_followed, learners_receive_and_forget_a_silent_leader,
-         the_leader_has_forgotten_what_is_missing)
+         the_leader_has_forgotten_what_is_missing, the_beginning_of_another_history_is_not_believed,
+         the_leaders_beginning_counts_in_a_heartbeat_or_if_only_a_snapshot_helps)
