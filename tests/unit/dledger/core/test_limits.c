@@ -197,7 +197,7 @@ START_TEST(a_trimmed_log_still_knows_the_entry_before_its_first)
     dl_core_trim(o.core, 1);
     dl_core_trim(o.core, 2);
     const struct dl_push_req *push = next_push_to(3);
-    ck_assert(push->push == DL_PUSH_COMMIT && push->prev_index == 2 && push->begin == 0);
+    ck_assert(push->push == DL_PUSH_COMMIT && push->prev_index == 2 && push->begin == 3);
     dl_core_trim(o.core, 3);
     push = next_push_to(3);
     ck_assert(push->push == DL_PUSH_COMPARE && push->prev_index == 3 && push->begin == 4);
