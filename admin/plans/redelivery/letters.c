@@ -330,7 +330,7 @@ static int find_by_senders_id(struct choice *c, const char *id, struct named_let
         }
     }
     if (!holder)
-        return err_set(err, ERR_NOT_FOUND,
+        return err_set(err, ERR_INVALID,
                        "%s is not the id of a dead letter of group %s: mqadmin dlq list shows those", id,
                        c->texts.group);
     *out = (struct named_letter){queue_of(c, holder->name, newest.queue_id, err), newest.queue_offset};
