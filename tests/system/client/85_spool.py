@@ -316,7 +316,8 @@ def mqadmin_reads_the_files(root):
     outcome = until(lambda: (o := spool(root, "replay", "-g", "T", "-w", "1", want=1))["waiting"] == 3 and o, "T is given up")
     assert (outcome["waiting"], outcome["setAside"], outcome["damagedFiles"]) == (3, 49, 1), outcome
     assert all("localSpoolGiveUp" in x["setAside"] for x in exported(root, "--setAside"))
-    assert f"{root}/none" in admin("spoolList", "-d", f"{root}/none", want=1) and "spoolReplay" in admin("spool", want=2)
+    assert f"{root}/none" in admin("spoolList", "-d", f"{root}/none", want=1)
+    assert "spoolReplay" in subprocess.run([f"{BIN}/mqadmin", "spool"], capture_output=True, text=True, check=False).stderr
     for verb in (["spoolList"], ["spoolReplay", "-n", NAMESRV], ["spoolExport", "-o", f"{root}/lines"]):
         assert f"{root} is no spool" in admin(*verb, "-d", root, want=1)
 

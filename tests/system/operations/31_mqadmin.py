@@ -16,6 +16,7 @@ MQPERF = os.path.join(os.environ["BIN"], "mqperf")
 
 def test_cluster_and_raft(root):
     group = start(root)
+    brokers.until(lambda: all(row["clusterId"] for row in value("clusterList")), "the cluster has an id")
     table = rows(admin("clusterList"), "#Cluster Name #Broker Name #BID #Addr #Version #InTPS(LOAD) #OutTPS(LOAD) "
                  "#Timer(Progress) #PCWait(ms) #Hour #SPACE #ACTIVATED #Cluster Id")
     assert len(table) == 3 and table[0][2] == "0" and table[0][-2] == "true", table
@@ -125,7 +126,7 @@ def test_errors_name_their_cause(root):
     assert "-t (topic)" in admin("topicStatus", want=2)
     assert "--wings" in admin("topicList", "--wings", want=2)
     assert "-r zero" in admin("updateTopic", "-t", "T", "-b", "127.0.0.1:1", "-r", "zero", want=1)
-    assert "clusterList" in admin("-h", namesrv=False) and "--topic" in admin("topicRoute", "-h", namesrv=False)
+    assert "help all" in admin("-h", namesrv=False) and "--topic" in admin("topicRoute", "-h", namesrv=False)
 
 
 if __name__ == "__main__":

@@ -154,7 +154,7 @@ def test_dead_letters_of_a_kind(root):
     assert "2 dead letters" in admin("dlqExport", "-g", "readers", "-o", path, "-s", "paid")
     assert resent() == [ids[3]]
     assert resent("-s", "paid") == []  # `all` has sent them
-    assert "-i all" in admin("dlqResend", "-g", "readers", "-i", ids[0], "-s", "paid", want=1)
+    assert "go with --all" in admin("dlqResend", "-g", "readers", "-i", ids[0], "-s", "paid", want=1)
     assert "no time" in admin("dlqList", "-g", "readers", "-b", "yesterday", want=1)
 
 
@@ -197,7 +197,7 @@ def test_dead_letters(root):
     assert "%RETRY%nobody" in admin("dlqResend", "-g", "readers", "-i", ids[0], "--again", "-t", "%RETRY%nobody", want=1)
     assert "nobody" in admin("dlqList", "-g", "nobody", want=1)
     assert f"{NO_ID} is not" in admin("dlqResend", "-g", "readers", "-i", NO_ID, want=1)
-    assert "-i (msgId)" in admin("dlqResend", "-g", "readers", "-i", ",", want=1)
+    assert "--id is empty" in admin("dlqResend", "-g", "readers", "-i", ",", want=1)
     assert "for one message" in admin("dlqResend", "-g", "readers", "-i", "all", "-f", path, want=1)
     assert "/none" in admin("dlqResend", "-g", "readers", "-i", ids[0], "-f", "/none", want=1)
     assert "/none/x" in admin("dlqExport", "-g", "readers", "-o", "/none/x", want=1)

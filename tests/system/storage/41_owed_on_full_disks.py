@@ -3,6 +3,7 @@
 
 import os
 import sys
+from collections import Counter
 from contextlib import contextmanager
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
@@ -157,7 +158,7 @@ def mqspool_passes_the_refusal_on_and_holds_up_no_other_topic(root):
             application.send(SEND, send_fields("Other"), body)
         responses = [application.receive()[0] for _ in range(2 * len(sent))]
         refused = [(r["code"], r["remark"], r["extFields"]) for r in responses if r["code"] != 0]
-        assert refused == [(FULL, remark, {"lmqTopicFull": "true"})] * len(sent), refused[:3]
+        assert refused == [(FULL, remark, {"lmqTopicFull": "true"})] * len(sent), (remark, Counter(map(str, refused)))
         assert all(r.get("remark") != "spooled" for r in responses)
         assert bodies(group.client, "Other") == sent and bounds(group.client, "Orders")[1] == count
 

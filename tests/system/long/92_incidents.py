@@ -12,7 +12,6 @@ import python_client
 from brokers import TOP, WAIT_S, run, until
 from closed import Closed
 from manual import expect_lines, section, steps_of
-from selection import long_case
 from shell_user import ShellUser
 
 PAGE = Path(TOP, "docs/operate/incidents.md").read_text("utf-8")
@@ -139,7 +138,6 @@ def leaked_key(shop):
     assert by_admin >= {"SKIP_MESSAGE", "LETTERS_DISCARD", "REDELIVER", "AUTH_UPDATE_USER"}, by_admin
 
 
-@long_case
 def incidents(root):
     shop = Shop(root)
     ledger, shipping = Service(shop.client, "ledger", ["pat-1"], ["eve-1", "max-1"]), Service(shop.client, "shipping")
