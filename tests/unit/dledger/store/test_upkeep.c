@@ -262,11 +262,14 @@ START_TEST(there_is_room_while_a_file_can_be_made_or_two_are_ready)
     ck_assert(space.used == used && space.look.used == used && spare_files() == 1);
     fakedisk_set_capacity(k.fake, used + 2 * SEGMENT_BYTES - 1, true);
     ck_assert(!look().room);
-    fakedisk_set_capacity(k.fake, used, true);
+    fakedisk_set_capacity(k.fake, used + SEGMENT_BYTES / 2, true);
     dl_store_trim(k.s, first_of(1));
     storekit_run(&k);
     ck_assert(spare_files() == 2 && look().room);
-    fail_call(1, EIO);
+    /* Other programs have taken the checkpoint's room, so it gets that of the second file. */
+    fakedisk_set_capacity(k.fake, fakedisk_used(k.fake) + SEGMENT_BYTES / 2 - 1, true);
+    ck_assert(!look().room && spare_files() == 1);
+    fail_call(2, EIO); /* The first call is that of spare_yield. */
     space = look();
     ck_assert(space.look.used == 0 && space.used == fakedisk_used(k.fake));
 }
