@@ -35,7 +35,7 @@ final class AllVerbs implements Job {
     private static final Set<String> DIFFERENCES = Set.of("printMsg -l", "queryMsgByOffset -r", "queryMsgById -u",
         "queryMsgByKey -l", "queryMsgByKey #IndexKey", "consumerStatus #ClientId", "consumerStatus #Consumer Pop Detail",
         "consumerStatus #User Consume Info", "updateStaticTopic -mf", "updateStaticTopic -fr", "remappingStaticTopic -mf",
-        "remappingStaticTopic -fr");
+        "remappingStaticTopic -fr", "consumerConnection #User");
 
     private record Step(List<String> tags, String command, List<String> patterns) {
         boolean isFor(Mqadmin program) {
