@@ -247,6 +247,7 @@ static int merge_queues(struct replaying *r, struct err *err)
     while (rc == 0 && heap.count > 0) {
         uint64_t index = heap.items[0].reference;
         struct head *h = &heads[index];
+        ENSURE(h->queue);
         rc = place_batch_add(&r->batch, h->queue->id, h->messages[h->at++].offset, err);
         rc = rc != 0 ? rc : fill(h, err);
         if (h->at < h->count)

@@ -229,6 +229,7 @@ struct light_queue *reader_next(struct reader *r, struct light_progress *progres
     const struct front *f = r->all->f;
     while (r->ready_count > 0) {
         struct hint *h = TAILQ_FIRST(&r->ready);
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): remove_hint takes a hint off the list. */
         struct str name = str_of(h->name);
         struct light_queue *q = light_find(f->state, (struct light_name){r->topic_uid, name});
         bool is_subscribed = r->client.len == 0 || lite_subscription_find(f->state, client_of(r), name);
@@ -353,6 +354,7 @@ static void remove_reader(struct readers *all, struct reader *r)
         remove_hint(r, h);
     if (r->client.len == 0)
         remove_wildcard(all, r);
+    ENSURE(all->table);
     HASH_DEL(all->table, r); /* NOLINT(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
     timer_release(&r->scan.timer);
     free(r);
@@ -384,6 +386,7 @@ struct reader *readers_get(struct readers *all, const struct binding *b, struct 
     follow_term(all);
     struct str group = str_of(b->group->name), member = b->config.wildcard ? STR("") : client;
     struct reader *r = find(all, b->topic->uid, group, member);
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
     if (!r && HASH_COUNT(all->table) >= READERS_MAX)
         return NULL;
     r = r ? r : add_reader(all, b->topic->uid, group, member);
@@ -447,6 +450,7 @@ static bool update_some(struct readers *all, struct light_name name, struct str 
 static void save_place(struct change *change, struct place at)
 {
     const struct lite_client *c = at.wildcard ? NULL : at.subscription->client;
+    ENSURE(c || at.wildcard);
     ENSURE(str_copy(c ? str_of(c->group->name) : at.wildcard->group, change->group, sizeof change->group));
     ENSURE(str_copy(c ? str_of(c->name) : STR(""), change->client, sizeof change->client));
 }
@@ -567,8 +571,10 @@ struct readers *lite_readers_new(const struct front *f, struct lite *lite)
 void lite_readers_free(struct readers *all)
 {
     while (all->changes) {
+        /* NOLINTBEGIN(clang-analyzer-unix.Malloc): HASH_DEL moves the head. */
         pieces_stop(all->f->pieces, &all->changes->work);
         free_change(all, all->changes);
+        /* NOLINTEND(clang-analyzer-unix.Malloc) */
     }
     timer_release(&all->start_changes);
     remove_idle(all, 0);

@@ -105,6 +105,7 @@ bool tag_index_read(struct tag_index *index, struct state *state, const struct t
             struct tag_entry *entry = find_entry(index, rows[i].tag_hash);
             if (!entry)
                 continue;
+            ENSURE(index->entries);
             HASH_DEL(index->entries, entry);
             entry->has_matched = true;
             entry->queue_id = queue_id;

@@ -172,6 +172,7 @@ static struct replay_rec *add(struct state *s, const struct key *key)
 
 static void free_record(struct state *s, struct replay_rec *r)
 {
+    /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): deleting the first item moves the head. */
     HASH_DELETE(hh, s->replays, r);
     free(r->replay.next);
     free(r);
