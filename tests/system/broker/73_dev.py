@@ -216,7 +216,8 @@ def dead_letters_of_a_grpc_group_go_where_it_reads(root):
     assert call(root, *resend, "--topic", "Chats").returncode == 0 and lite.take(1)[0].body == b"hi"
     assert code_in(lite.terminate()) == GRPC_OK
     letter = call(root, "mqadmin", "dlq", "list", "L", "-n", dev.address).stdout.splitlines()[1].split()[0]
-    assert "it consumes lite topics" in call(root, "mqadmin", "dlq", "resend", "L", "--id", letter, "--again", "-n", dev.address).stderr
+    resend = call(root, "mqadmin", "dlq", "resend", "L", "--id", letter, "--again", "-n", dev.address)
+    assert "it consumes lite topics" in resend.stderr
 
 
 @long_case

@@ -216,7 +216,7 @@ def a_stalled_group_is_named_until_it_is_deleted(root):
         page = cluster.groups["a"].replicas[0].get("/metrics")[1].splitlines()
         assert any(x.startswith("ledgermq_awaited_by_spool{") and '"P",consumer_group="abandoned"} 1' in x for x in page)
         advice = admin("spoolList", "-d", root + "/spool").split("run mqadmin ")[1].splitlines()[0]
-        admin(*advice.split(), "-c", CLUSTER, "-g", "abandoned")
+        admin(*advice.split(), "-c", CLUSTER, "-g", "abandoned", "--discard")  # A terminal would ask instead.
         assert client.drain_spool(DRAIN_S) and stored(cluster, "c") == ["2"]
 
 

@@ -119,7 +119,8 @@ class ResendDeadLetters(SendAgain):
 
     def read_back(self, run):
         if is_all_readable(run.state):
-            yield from check_read_back("it is to be retried once", run.observer.bodies("%RETRY%spare").count(self.body), self.copies)
+            copies = run.observer.bodies("%RETRY%spare").count(self.body)
+            yield from check_read_back("it is to be retried once", copies, self.copies)
 
 
 class DiscardDeadLetters(ResendDeadLetters):
