@@ -297,6 +297,7 @@ struct conn *conn_new_like(const struct conn *model, struct listener *l)
     conn->state = CONN_OPEN;
     conn_set_peer(conn, &model->peer);
     conn->socket_peer = model->socket_peer;
+    conn->socket_local = model->socket_local;
     conn->is_tls = model->is_tls;
     if (model->peer_names)
         conn->peer_names = mem_copy(model->peer_names, strlen(model->peer_names));

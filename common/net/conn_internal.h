@@ -124,9 +124,10 @@ struct conn {
     size_t weighed;       /* of what it holds, in its listener's sum */
     struct event ev_read, ev_write, ev_timer;
     TAILQ_ENTRY(conn) dirty_link, closed_link, unreported_link;
-    union addr peer;        /* With a PROXY header, this is the client that it names. */
-    union addr socket_peer; /* This is the other end of an accepted socket. */
-    union addr source;      /* An outgoing socket is bound to it, unless it is zero. */
+    union addr peer;         /* With a PROXY header, this is the client that it names. */
+    union addr socket_peer;  /* This is the other end of an accepted socket. */
+    union addr socket_local; /* This is its own end. Both are zero for an outgoing socket. */
+    union addr source;       /* An outgoing socket is bound to it, unless it is zero. */
     char peer_text[CONN_PEER_TEXT_MAX];
 };
 

@@ -168,6 +168,8 @@ bool conn_accepted(struct listener *l, int fd, const union addr *peer)
     bind_socket(conn, fd);
     conn_set_peer(conn, peer);
     conn->socket_peer = *peer;
+    if (getsockname(fd, &conn->socket_local.any, &(socklen_t){sizeof conn->socket_local}) == 0)
+        addr_unmap(&conn->socket_local);
     /* A refused connection never reaches the listener's callbacks. HTTP and gRPC, which are unframed, refuse it
      * themselves. */
     if (!l->limits.unframed && protected_mode_refuses(peer)) {

@@ -125,6 +125,11 @@ bool floating_ip_is_up(const struct floating_ip *ip)
     return ip->up;
 }
 
+const union addr *floating_ip_address(const struct floating_ip *ip)
+{
+    return &ip->address;
+}
+
 static int refuse(const char *what, const char *capability, int error, struct err *err)
 {
     return err_set(

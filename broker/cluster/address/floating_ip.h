@@ -10,6 +10,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/net/addr.h"
 #include "common/runtime/loop.h"
 
 #define FLOATING_LIFETIME_S 2u
@@ -37,5 +38,7 @@ void floating_ip_stop_announcing(struct floating_ip *ip);
 void floating_ip_release(struct floating_ip *ip);
 /* The last attempt to add and announce it has succeeded. */
 bool floating_ip_is_up(const struct floating_ip *ip);
+/* Returns the address, whose port is 0. It is lent for the life of `ip`. */
+const union addr *floating_ip_address(const struct floating_ip *ip);
 
 #endif

@@ -12,6 +12,7 @@
 #include "common/base/crc.h"
 #include "common/base/log.h"
 #include "common/base/mem.h"
+#include "common/net/accepted.h"
 #include "common/net/listen.h"
 
 #define PORTS_MAX     2u /* the port of the address, and its VIP channel */
@@ -92,35 +93,32 @@ static void each_listener(struct group_address *g, void (*fn)(struct listener *l
 struct collection {
     struct address_client *list;
     uint32_t count, cap;
-    uint16_t port;
 };
 
-static void collect_client(void *arg, const union addr *peer)
+static void collect_client(void *arg, struct conn *, const struct accepted_ends *ends)
 {
     struct collection *c = arg;
-    if (!peer || c->count == c->cap)
+    if (c->count == ADDRESS_CLIENTS_MAX)
         return;
+    c->list = mem_grow(c->list, c->count, &c->cap, sizeof *c->list);
+    const union addr *peer = &ends->peer;
     struct address_client *client = &c->list[c->count++];
-    client->client_port = htons(addr_port(peer));
-    client->broker_port = htons(c->port);
+    *client = (struct address_client){.client_port = htons(addr_port(peer)),
+                                      .broker_port = htons(addr_port(&ends->local))};
     if (peer->any.sa_family == AF_INET)
         memcpy(client->ip, &peer->v4.sin_addr, sizeof peer->v4.sin_addr);
     else
         memcpy(client->ip, &peer->v6.sin6_addr, sizeof peer->v6.sin6_addr);
 }
 
+/* The list includes the gRPC port, which has the floating address too if it listens on all addresses. */
 static void publish_clients(struct group_address *g, uint64_t now_ms)
 {
     if (now_ms < g->collected_ms + COLLECT_MS)
         return;
     g->collected_ms = now_ms;
-    uint32_t conns = group_address_conns(g);
-    struct collection c = {.cap = conns < ADDRESS_CLIENTS_MAX ? conns : ADDRESS_CLIENTS_MAX};
-    c.list = mem_new(c.cap + 1, sizeof *c.list);
-    for (const struct port *p = g->ports; p < g->ports + g->port_count; p++) {
-        c.port = p->number;
-        listener_each_peer(p->listener, collect_client, &c);
-    }
+    struct collection c = {.list = mem_new(1, sizeof *c.list), .cap = 1};
+    accepted_each_at(g->f->loop, floating_ip_address(g->floating), collect_client, &c);
     uint32_t crc = crc32c(0, c.list, c.count * sizeof *c.list);
     if (crc != g->published_crc || now_ms >= g->published_ms + REPUBLISH_MS) {
         address_clients_publish(g->f, c.list, c.count);
@@ -153,6 +151,21 @@ static void on_announced(void *arg)
     clients_tell_consumers(g->f->clients);
 }
 
+static void close_client(void *, struct conn *conn, const struct accepted_ends *)
+{
+    conn_close(conn);
+}
+
+/* A connection that stayed open would reach nobody, but its long polls would go on taking messages. */
+static void release_floating_ip(struct group_address *g)
+{
+    g->holding = false;
+    g->release_ms = 0;
+    accepted_each_at(g->f->loop, floating_ip_address(g->floating), close_client, NULL);
+    group_address_disconnect(g); /* This waits for the resets, which need the address as their source. */
+    floating_ip_release(g->floating);
+}
+
 static void move_floating_ip(struct group_address *g, uint64_t now_ms)
 {
     const struct gate_role *role = gate_role(g->f->gate);
@@ -173,12 +186,8 @@ static void move_floating_ip(struct group_address *g, uint64_t now_ms)
         (void)go_polls_end_own(g->go_polls);
     if (g->release_ms == 0 || due_ms < g->release_ms)
         g->release_ms = due_ms;
-    if (now_ms < g->release_ms)
-        return;
-    g->holding = false;
-    g->release_ms = 0;
-    group_address_disconnect(g); /* first, because the resets need the address as their source */
-    floating_ip_release(g->floating);
+    if (now_ms >= g->release_ms)
+        release_floating_ip(g);
 }
 
 static void look(void *arg)

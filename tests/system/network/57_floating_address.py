@@ -15,9 +15,10 @@ import mqadmin
 from brokers import Client, Group, run, until
 from chaos_machines import BRIDGE_HOST, FLOATING_HOST, HOSTS, Net, own_network
 from grouped import IDS_CHANGED, LEADER_ID, Producer, addresses, heartbeat, send
+from grpc_client import Connection
 from selection import long_case
 
-PORT, NAMESRV_PORT, PEER_PORT = 10905, 9876, 20911
+PORT, NAMESRV_PORT, PEER_PORT, GRPC_PORT = 10905, 9876, 20911, 8081
 VIP_PORT = PORT - 2
 FLOATING_V6 = "fd91::5"
 
@@ -46,6 +47,13 @@ class Machines:
 
     def has_address(self, replica):
         return f" {self.host}/" in subprocess.check_output([*self.under(replica), "ip", "-o", "addr"], text=True)
+
+    def await_known_connections(self, leader, count):
+        wanted = b'"groupAddressConnections":"%d"' % count
+        for follower in self.replicas:
+            if follower is not leader:
+                asked = Client(follower.port, host=HOSTS[follower.number])
+                until(lambda a=asked: wanted in a.call(brokers.RUNTIME_INFO)[1], "the follower knows the connections")
 
     def settled(self, without=None):
         """The leader, once the route names it and its machine alone has the address."""
@@ -147,10 +155,7 @@ def idle_connection_is_reset(root, host=FLOATING_HOST):
     idle = [Client(port, host=host) for port in (PORT, VIP_PORT)]
     for client in idle:
         send(client, b"before")
-    for follower in machines.replicas:
-        if follower is not leader:
-            asked = Client(follower.port, host=HOSTS[follower.number])
-            until(lambda a=asked: a.call(brokers.RUNTIME_INFO)[1].count(b'"groupAddressConnections":"2"'), "the follower knows")
+    machines.await_known_connections(leader, 2)
     NET.unplug(leader.number)
     try:
         for client in idle:
@@ -165,6 +170,40 @@ def idle_connection_is_reset(root, host=FLOATING_HOST):
 def idle_ipv6_connection_is_reset(root):
     add_ipv6()
     idle_connection_is_reset(root, FLOATING_V6)
+
+
+def with_grpc_connections(root):
+    """The leader has one at its own address, and then one at the floating address. Only that one is published."""
+    machines = Machines(root, NET)
+    for r in machines.replicas:
+        del r.settings["listenHost"]
+        r.settings["grpcServerPort"] = GRPC_PORT
+    leader = machines.start()
+    own, floating = (Connection(GRPC_PORT, host) for host in (HOSTS[leader.number], FLOATING_HOST))
+    for connection in own, floating:
+        connection.unary("/grpc.health.v1.Health/Check", {})
+    machines.await_known_connections(leader, 1)
+    return machines, leader, own, floating
+
+
+def idle_grpc_connection_is_reset(root):
+    _, leader, _, floating = with_grpc_connections(root)
+    NET.unplug(leader.number)
+    try:
+        with contextlib.suppress(ConnectionResetError):
+            floating.read_until(lambda: False)
+    finally:
+        NET.plug(leader.number)
+
+
+def deposed_leader_closes_grpc_connections(root):
+    """Their long polls would take messages that reach nobody."""
+    machines, old, own, _floating = with_grpc_connections(root)
+    Client(old.port, host=HOSTS[old.number]).call(brokers.RAFT_TRANSFER, {"to": (old.number + 1) % 3})
+    machines.settled(without=old)
+    left = subprocess.check_output([*machines.under(old), "ss", "-Htn", "state", "established", "src", FLOATING_HOST])
+    assert left == b"", left
+    own.unary("/grpc.health.v1.Health/Check", {})
 
 
 def refused_at_the_start(root):
@@ -197,4 +236,5 @@ if not os.environ.get("IN_OWN_NETWORK"):
 NET = Net()
 TESTS = [process_killed, process_killed_with_ipv6, process_hangs, planned_stop, machine_cut_off]
 TESTS += [idle_connection_is_reset, idle_ipv6_connection_is_reset, refused_at_the_start]
+TESTS += [idle_grpc_connection_is_reset, deposed_leader_closes_grpc_connections]
 sys.exit(run([(test.__name__, test) for test in TESTS]))
