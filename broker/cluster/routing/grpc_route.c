@@ -107,6 +107,7 @@ bool grpc_route_write(const struct view *view, struct bld *out)
     jw_object(&w);
     jw_put_bool(&w, "hasOtherGroups", roster_has_other_groups(view->roster));
     jw_put_bool(&w, "hasUnknownReplicas", has_unknown_replicas(view->roster, &view->reports[i]));
+    jw_put_str(&w, "ownGrpcAddress", view->roster->self.grpc);
     jw_put_array(&w, "groups");
     for (; i < view->count; i++)
         if (has_topic(view, i))

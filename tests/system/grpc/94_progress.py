@@ -12,7 +12,7 @@ from pathlib import Path
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import grpc_consumer as grpc
 import mqadmin
-from brokers import HEARTBEAT, MAX_OFFSET, OFFSET_PUT, SEND, STEADY, Group, Replica, messages, pull_fields, run, until
+from brokers import HEARTBEAT, MAX_OFFSET, OFFSET_PUT, SEND, STEADY, Group, Replica, freeze, messages, pull_fields, run, until
 from console import Console
 from grpc_client import GrpcError
 from grpc_consumer import INVALID_HANDLE, OK, Consumer, code_in
@@ -303,6 +303,32 @@ def configured_replica_is_down(root):
         until(lambda: assigned_ports() == ports, "it names all replicas")
 
 
+def spare_assignment_outlives_a_silent_replica(root):
+    """Each replica names the two others in it. They deliver and take the ack while the client's own leader is silent."""
+    group = Group(root, 3, **STEADY)
+    for replica in group.replicas:
+        replica.settings["grpcServerPort"] = replica.port + 5
+    leader = group.start()
+    ports = [replica.port + 5 for replica in group.replicas]
+    leader.client().put("T", b"x")
+
+    def assigned_ports(client):
+        brokers = [each.message(1).message(4) for each in client.assignments().messages(2)]
+        return [[address.integer(2) for address in broker.message(3).messages(2)] for broker in brokers]
+
+    clients = {port: Consumer(port, "T", "g") for port in ports}
+    for port, client in clients.items():
+        wanted = [ports, [other for other in ports if other != port]]
+        until(lambda c=client, w=wanted: assigned_ports(c) == w, "the spare assignment names the others")
+    usual = clients[leader.port + 5]
+    usual.announce(grpc.PUSH_CONSUMER)
+    spare = Consumer(assigned_ports(usual)[1][0], "T", "g", client_id=usual.client_id)
+    freeze(leader.process)
+    (message,) = spare.take(1, RENEWED)
+    assert (message.body, code_in(spare.ack(message))) == (b"x", OK)
+
+
 if __name__ == "__main__":
     tests = bodies, through_a_follower, through_another_broker_group, operators_see_failing_deliveries
-    sys.exit(run([(f.__name__, f) for f in (*tests, configured_replica_is_down)]))
+    tests += configured_replica_is_down, spare_assignment_outlives_a_silent_replica
+    sys.exit(run([(f.__name__, f) for f in tests]))

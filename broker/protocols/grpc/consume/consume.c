@@ -4,6 +4,7 @@
 #include "broker/protocols/grpc/consume/internal.h"
 #include "broker/protocols/grpc/consume/large_responses.h"
 #include "broker/protocols/grpc/consume/renewal.h"
+#include "broker/protocols/grpc/consume/spare.h"
 #include "broker/protocols/grpc/core/inflater.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/state/light/config.h"
@@ -111,11 +112,17 @@ static void on_route(struct call *call, const struct route *route, Mq__Status *f
     }
     Mq__QueryAssignmentResponse response = MQ__QUERY_ASSIGNMENT_RESPONSE__INIT;
     response.status = status_ok();
-    response.assignments = (Mq__Assignment **)arena_new(&call->arena, count, sizeof(Mq__Assignment *));
+    response.assignments = (Mq__Assignment **)arena_new(&call->arena, count + 1, sizeof(Mq__Assignment *));
     for (const struct route_group *group = route->groups; group < route->groups + route->count; group++)
         for (uint32_t id = 0; id < count_assignments(group, by_queue); id++)
             response.assignments[response.n_assignments++] =
                 new_assignment(call, group, by_queue ? (int32_t)id : -1);
+    Mq__Broker *spare = spare_broker(call, route, names->group);
+    if (spare) {
+        Mq__Assignment *assignment = new_assignment(call, &route->groups[0], by_queue ? 0 : -1);
+        assignment->message_queue->broker = spare;
+        response.assignments[response.n_assignments++] = assignment;
+    }
     call_respond(call, &response.base);
 }
 

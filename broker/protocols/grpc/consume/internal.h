@@ -19,6 +19,7 @@ struct grpc_consume {
 struct consumer {
     struct holder *holder;         /* Its renewed leases; NULL until it receives with auto_renew. */
     char *lite_group, *lite_topic; /* Its last lite group and parent topic, or NULL. */
+    uint64_t active_ms; /* The loop time of its last delivery here, or at which this record was made. */
     /* While a topic's messages overfill responses, its pops ask for fewer; see stream.c. */
     uint64_t limited_topic;  /* It is a hash of the name. */
     uint32_t batch_limit;    /* 0 stands for none. */
@@ -30,6 +31,9 @@ struct consumer {
 struct consumer *consumer_of(struct session *session);
 /* Returns the renewed leases of an open session, and creates their holder at the first use. */
 struct holder *consumer_holder(struct session *session);
+/* Returns true if the call's client consumes lite topics. This replica may lack the group, or lag behind, and then the
+ * leader corrects a receive. The front must not have stopped. */
+bool consumer_is_lite(const struct call *call, struct str group_name);
 /* Sets the names of a call's group and topic and returns true, or finishes the call with the cause. */
 bool consumer_check_names(struct call *call, const Mq__Resource *group, const Mq__Resource *topic,
                           struct receipt *names);

@@ -16,7 +16,6 @@
 #include "broker/protocols/grpc/core/route_cache.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
-#include "broker/state/light/config.h"
 #include "common/protocol/codes.h"
 
 #define INVISIBLE_MIN_MS 10000 /* RocketMQ's proxy refuses a receive with a shorter invisible duration. */
@@ -102,6 +101,8 @@ static void deliver(struct receive *r, const struct bridge_result *result)
         r->source.handle.broker = str_of(r->visited->broker->name);
         r->source.address = r->visited->is_local ? NULL : r->visited->address;
     }
+    if (!r->call->session->ended)
+        consumer_of(r->call->session)->active_ms = now_ms(r);
     int rc = stream_deliver(r->call, &r->source, r->lite, result);
     r->waiting = rc == ERR_TOO_LARGE;
     if (r->waiting)
@@ -304,16 +305,6 @@ void receive_end_all(struct grpc_consume *consume)
 
 /* ---- the request ---- */
 
-/* This replica may lack the group, or lag behind. Then the leader corrects it: see switch_to_lite. */
-static bool is_lite(const struct call *call, struct str group_name)
-{
-    Mq__ClientType type = call->session->type;
-    if (type == MQ__CLIENT_TYPE__LITE_PUSH_CONSUMER || type == MQ__CLIENT_TYPE__LITE_SIMPLE_CONSUMER)
-        return true;
-    const struct group *group = state_group(call->gateway->front->state, group_name);
-    return group && lite_group_config(group).topic[0];
-}
-
 /* Fills in what the request asks for, and returns NULL or the reason to refuse it. */
 static Mq__Status *read_request(struct receive *r)
 {
@@ -344,7 +335,7 @@ static Mq__Status *read_request(struct receive *r)
     r->source.handle.broker =
         str_of(is_named ? queue->broker->name : call->gateway->front->settings->broker_name);
     r->source.handle.invisible_ms = (uint64_t)invisible_ms;
-    r->lite = is_lite(call, r->source.group);
+    r->lite = consumer_is_lite(call, r->source.group);
     if (request->auto_renew && renewal_is_full(consumer_holder(call->session)))
         return status_new(
             &call->arena, MQ__CODE__TOO_MANY_REQUESTS,

@@ -271,6 +271,7 @@ static void on_route(void *arg, const struct remoting_cmd *response)
     struct route *route = arena_new(&call->arena, 1, sizeof *route);
     route->is_template = query->is_template;
     route->is_complete = remoting_bool_or(response, FIELD_WHOLE, false);
+    route->own_address = read_address(&call->arena, json_get(json_root(doc), "ownGrpcAddress"));
     route->groups = arena_new(&call->arena, json_count(groups), sizeof *route->groups);
     for (const struct json *group = groups ? groups->first : NULL; group; group = group->next) {
         Mq__Endpoints *endpoints = choose_endpoints(query, group);

@@ -322,6 +322,73 @@ START_TEST(test_an_assignment_needs_valid_names_and_a_readable_queue)
 }
 END_TEST
 
+/* Returns the id and endpoints of the last assignment, or "none" if there are only the `usual` ones. */
+static const char *spare_of(const char *groups, const char *own_address, size_t usual)
+{
+    struct grpc_call *call = start_assignment("T", "g");
+    const char *route = quoted("{'ownGrpcAddress':'%s','groups':[%s]}", own_address, groups);
+    succeed_with(take(&to_pipeline, GET_ROUTEINFO_BY_TOPIC), str_of(route), NULL);
+    expect_code(call, OK);
+    const Mq__QueryAssignmentResponse *response = next_response(call, query_assignment_response);
+    if (response->n_assignments == usual)
+        return "none";
+    ck_assert_uint_eq(response->n_assignments, usual + 1);
+    const Mq__MessageQueue *first = response->assignments[0]->message_queue;
+    const Mq__MessageQueue *spare = response->assignments[usual]->message_queue;
+    ck_assert_uint_eq(first->broker->endpoints->n_addresses, spare->broker->endpoints->n_addresses + 1);
+    return with_queue(shown(spare->broker->endpoints), spare);
+}
+
+static const char *usual_spare(size_t usual)
+{
+    return spare_of(route_group("a", TWO, TWO_QUEUES), "10.0.0.1:8081", usual);
+}
+
+START_TEST(test_a_spare_assignment_names_the_other_replicas_of_a_topics_only_group)
+{
+    const char *a = route_group("a", TWO ",'10.0.0.2:8091'", TWO_QUEUES);
+    ck_assert_str_eq(spare_of(a, "10.0.0.1:8081", 1), "IPv4 10.0.0.2:8081 10.0.0.2:8091 a/-1:rw");
+    ck_assert_str_eq(spare_of(a, "10.0.0.2:8091", 1), BOTH " a/-1:rw");
+    ck_assert_str_eq(spare_of(a, "10.0.0.3:8081", 1), "none");
+    ck_assert_str_eq(spare_of(a, "", 1), "none");
+    ck_assert_str_eq(spare_of(route_group("a", ONE, TWO_QUEUES), "10.0.0.1:8081", 1), "none");
+    ck_assert_str_eq(spare_of(route_group("a", NAMES, TWO_QUEUES), "a.test:8081", 1), "none");
+    const char *both = quoted("%s,%s", a, route_group("b", "'10.0.1.1:8081'", TWO_QUEUES));
+    ck_assert_str_eq(spare_of(both, "10.0.0.1:8081", 2), "none");
+}
+END_TEST
+
+START_TEST(test_a_spare_assignment_is_for_java_and_not_for_lite_topics)
+{
+    put_group("'consumeMessageOrderly':true");
+    ck_assert_str_eq(usual_spare(2), "IPv4 10.0.0.2:8081 a/0:rw");
+    struct sdk java = app;
+    app = new_sdk("go@1", APP_IP);
+    app.language = "GO";
+    ck_assert_str_eq(usual_spare(2), "none");
+    app = java;
+    put_group(LITE_GROUP);
+    ck_assert_str_eq(usual_spare(1), "none");
+}
+END_TEST
+
+START_TEST(test_a_consumer_has_no_spare_assignment_after_five_minutes_without_a_message)
+{
+    rig.settings.channel_expired_ms = 3600000;
+    for (int round = 0; round < 2; round++) {
+        ck_assert_str_ne(usual_spare(1), "none");
+        skip_time(300000 - 1);
+        settle();
+        ck_assert_str_ne(usual_spare(1), "none");
+        pass_time(1);
+        ck_assert_str_eq(usual_spare(1), "none");
+        struct grpc_call *call = start(&app, "ReceiveMessage", receive_request());
+        answer_pop(take(&to_pipeline, POP_MESSAGE), &(struct message){.body = STR("job")}, 1);
+        expect_code(call, OK);
+    }
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("routes");
@@ -337,5 +404,8 @@ int main(void)
     tcase_add_test(tc, test_only_a_fifo_group_is_assigned_single_queues);
     tcase_add_test(tc, test_an_access_point_that_may_be_a_dead_replica_is_not_assigned_alone);
     tcase_add_test(tc, test_an_assignment_needs_valid_names_and_a_readable_queue);
+    tcase_add_test(tc, test_a_spare_assignment_names_the_other_replicas_of_a_topics_only_group);
+    tcase_add_test(tc, test_a_spare_assignment_is_for_java_and_not_for_lite_topics);
+    tcase_add_test(tc, test_a_consumer_has_no_spare_assignment_after_five_minutes_without_a_message);
     return run_suite(suite);
 }

@@ -1,0 +1,39 @@
+/* spare.c - decides who gets a spare assignment, and lists the other replicas for it; see spare.h. */
+#include "broker/protocols/grpc/consume/spare.h"
+
+#include "broker/protocols/grpc/consume/internal.h"
+
+/* Go's SDK drops all assignments when it cannot ask for them. The session's type is no help, because a client that has
+ * just reconnected may ask before it has sent its settings. */
+static bool is_entitled(struct call *call, struct str group_name)
+{
+    const struct front *front = call->gateway->front;
+    if (front->stopped || call->session->ended || call->session->language != LANG_JAVA)
+        return false;
+    return !consumer_is_lite(call, group_name) &&
+           loop_now_ms(front->loop) < consumer_of(call->session)->active_ms + SPARE_IDLE_MS;
+}
+
+/* Returns NULL unless `own` is one of several addresses. */
+static Mq__Endpoints *without(struct arena *arena, const Mq__Endpoints *all, const Mq__Address *own)
+{
+    Mq__Endpoints *others = arena_message(arena, &mq__endpoints__descriptor);
+    others->scheme = all->scheme;
+    others->addresses = (Mq__Address **)arena_new(arena, all->n_addresses, sizeof(Mq__Address *));
+    for (size_t i = 0; i < all->n_addresses; i++)
+        if (all->addresses[i]->port != own->port || strcmp(all->addresses[i]->host, own->host) != 0)
+            others->addresses[others->n_addresses++] = all->addresses[i];
+    return others->n_addresses > 0 && others->n_addresses < all->n_addresses ? others : NULL;
+}
+
+/* The question comes over the connection of the usual assignments, so they are served here. With several broker groups,
+ * the SDK asks them in turn, and none knows which replicas serve it in the others. */
+Mq__Broker *spare_broker(struct call *call, const struct route *route, struct str group_name)
+{
+    if (route->count != 1 || !route->own_address || !is_entitled(call, group_name))
+        return NULL;
+    Mq__Broker *spare = arena_new(&call->arena, 1, sizeof *spare);
+    *spare = *route->groups[0].broker;
+    spare->endpoints = without(&call->arena, spare->endpoints, route->own_address);
+    return spare->endpoints ? spare : NULL;
+}
