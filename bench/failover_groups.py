@@ -61,9 +61,11 @@ class LedgerMQ:
     def leader(self) -> int:
         return int(self.cluster.wait_leader(PATIENCE_S))
 
+    def port(self, replica: int) -> int:
+        return int(30911 + 10 * replica + self.cluster.base)
+
     def drain(self, replica: int) -> None:
-        port = 30911 + 10 * replica + self.cluster.base
-        admin("drainReplica", "-b", f"{self.cluster.hosts[replica]}:{port}").check_returncode()
+        admin("drainReplica", "-b", f"{self.cluster.hosts[replica]}:{self.port(replica)}").check_returncode()
 
     def end(self, replica: int, how: signal.Signals) -> None:
         self.cluster.kill(f"g0-n{replica}", how)

@@ -5,7 +5,7 @@
 #
 # Environment: FULL=1 (100 kills, 10 GiB of log), KILLS, LOG_GIB, SEARCHED, POP_BACKLOG, COLD_BACKLOG, OWED_BACKLOG, OWED_LOG_MIB,
 # FANOUT_CONNECTIONS, RELAYED, RELAYED_KIB, REDELIVERED, EXTRA, LIMIT_MIB, LIMITED_SECONDS, CGROUP_PARENT, GRPC_SECONDS, CASES and CLIENTS (of failover),
-# SDKS and SDK_KILLS (of sdk-failover), COUNTED, RUNS, RUN_SECONDS, BEFORE (programs of another version), OUT (build/bench), PORT_BASE, BIN.
+# SDKS, SDK_KILLS and SDK_CASES (of sdk-failover), COUNTED, RUNS, RUN_SECONDS, BEFORE (programs of another version), OUT (build/bench), PORT_BASE, BIN.
 # RESTART_CASES and FAIRNESS_PAIRS choose among the cases of those sections. PAUSE_MS (100) lies between its sends, and those of failover.
 # The status is 1 when a figure misses its limit.
 set -euo pipefail

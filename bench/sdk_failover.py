@@ -1,6 +1,7 @@
-"""The section sdk-failover: the longest time between two acknowledged sends of each gRPC SDK when the leader is killed.
+"""The section sdk-failover: the longest time between two acknowledged sends of each gRPC SDK when the leader is killed,
+and the longest pause of its consumers when a machine vanishes (failover_sdk_case.py).
 
-The measuring part is this file run as a program, in a network namespace. It uses the drivers of tests/clients/sdks."""
+The sends are measured by this file run as a program, in a network namespace. It uses the drivers of tests/clients/sdks."""
 
 import itertools
 import json
@@ -14,12 +15,15 @@ from pathlib import Path
 sys.path.append(str(Path(__file__).resolve().parents[1] / "tests/clients/sdks"))
 import clusters
 import drivers
+import failover_sdk_case
 import jobs
+from chaos_machines import own_network
 
 KILLS = int(os.environ.get("SDK_KILLS", "6"))
 PAUSE_S = 0.02  # Between the sends of one SDK.
 REST_S = 3  # Lets the SDKs reconnect to a restarted replica.
 GAP_MAX_MS = 1000
+CONSUMER_PAUSE_MAX_S = 10
 
 
 def measure(sdks: list[str], logs: Path) -> dict[str, tuple[list[float], int]]:
@@ -45,6 +49,26 @@ def measure(sdks: list[str], logs: Path) -> dict[str, tuple[list[float], int]]:
     return {sdk: (gaps[sdk], len(loads[sdk].failures)) for sdk in sdks}
 
 
+def lose_machines(sdks: list[str]) -> None:
+    from failover import chosen
+    from measure import OUT, report
+
+    unshare = own_network()
+    for case in chosen("SDK_CASES", list(failover_sdk_case.CASES)):
+        report.section(f"gRPC consumers with default settings lose a machine for {failover_sdk_case.WATCH_S} s, {case}")
+        if not unshare:
+            report.miss("not measured: this user may make no network namespaces with a bridge and nftables")
+            return
+        run_dir = Path(OUT, f"run-sdk-{case}")
+        subprocess.run([*unshare, sys.executable, "-B", failover_sdk_case.__file__, case, run_dir, *sdks], check=True)
+        result = json.loads((run_dir / "result.json").read_text())
+        report.figure("connections to that machine", result["connections"], "", least=1)
+        for name, pauses in result["pauses"].items():
+            is_promised = name == "java push" or failover_sdk_case.CASES[case][0] == "floating"
+            report.figure(f"{name}: longest pause", max(pauses), "s", most=CONSUMER_PAUSE_MAX_S if is_promised else None,
+                          shortest=min(pauses))
+
+
 def section() -> None:
     from measure import OUT, report  # Importing it starts a new report, which the measuring process must not do.
 
@@ -56,6 +80,7 @@ def section() -> None:
         results = json.loads(subprocess.check_output(drivers.isolated(__file__, logs, *sdks)).splitlines()[-1])
     for sdk, (gaps, failures) in results.items():
         report.figure(f"{sdk}: longest gap", max(gaps), "ms", most=GAP_MAX_MS, shortest=min(gaps), failedSends=failures)
+    lose_machines(sdks)
 
 
 if __name__ == "__main__":
