@@ -6,7 +6,7 @@ SEND_PATH := $(call sources,broker/pipeline/request broker/messaging/produce bro
     pipeline/admission/admission.c pipeline/creation/create.c pipeline/replica/level.c) \
   $(addprefix broker/state/,messages.c state.c index/keys.c index/qindex.c quota/quotas.c retention/age.c tables/append.c \
     tables/repeats.c tables/topics.c) \
-  $(addprefix broker/protocols/grpc/,ack_wire.c messaging.c methods.c send_message.c send_wire.c submission.c \
+  $(addprefix broker/protocols/grpc/,ack_wire.c gzip_bodies.c messaging.c methods.c send_message.c send_wire.c submission.c \
     core/arena.c core/bridge.c core/call.c core/sessions.c core/usage.c core/values.c core/delivery.c \
     core/resource.c consume/ack.c consume/consumer.c consume/encoding.c consume/operation.c \
     consume/receipt.c consume/stream.c) \

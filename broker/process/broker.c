@@ -266,7 +266,7 @@ static int listen_for_clients(struct broker *b, struct err *err)
     b->modules.readiness->group_address = b->group_address;
     rc = rc != 0 ? rc
                  : messaging_open(&b->modules.f, b->modules.rng, b->modules.dispatch, b->modules.pops,
-                                  b->modules.lite, limits.threads, &b->messaging, err);
+                                  b->modules.lite, b->modules.inflater, limits.threads, &b->messaging, err);
     return rc != 0 ? rc : routing_listen(b->modules.routing, &limits, err);
 }
 

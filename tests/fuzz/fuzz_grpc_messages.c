@@ -128,8 +128,7 @@ static void send_and_deliver(struct arena *arena, struct str bytes)
         &(struct stored){.topic = rules.topic, .properties = submission.properties, .body = submission.body});
     const Mq__SystemProperties *before = sent->system_properties, *after = got->system_properties;
     ENSURE(got->body.len > 0 && got->body.len <= BODY_MAX_BYTES);
-    ENSURE(before->body_encoding == MQ__ENCODING__GZIP ||
-           str_eq(values_str(got->body), values_str(sent->body)));
+    ENSURE(str_eq(values_str(got->body), values_str(sent->body)));
     ENSURE(str_eq(values_str(after->message_id), values_str(before->message_id)));
     ENSURE(str_eq(values_str(after->tag), values_str(before->tag)));
     ENSURE(before->message_group.len == 0 ||

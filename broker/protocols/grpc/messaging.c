@@ -18,6 +18,7 @@
 #include "broker/protocols/grpc/transaction.h"
 #include "common/base/mem.h"
 #include "common/protocol/message.h"
+#include "common/runtime/job_queue.h"
 
 /* A request may be this large whatever maxMessageSize is, so that a body over that limit gets its own status. */
 #define REQUEST_MAX_BYTES (16u << 20)
@@ -151,7 +152,8 @@ static void on_disconnect(void *user, uint64_t conn_id)
 }
 
 int messaging_open(struct front *front, struct rng *rng, struct dispatch *dispatch, struct pops *pops,
-                   struct lite *lite, struct net_threads *threads, struct messaging **out, struct err *err)
+                   struct lite *lite, struct inflater *inflater, struct net_threads *threads,
+                   struct messaging **out, struct err *err)
 {
     static const struct grpc_ops ops = {on_call,  on_message,    on_half_close,
                                         on_close, on_disconnect, is_stream};
@@ -165,6 +167,8 @@ int messaging_open(struct front *front, struct rng *rng, struct dispatch *dispat
     gateway->dispatch = dispatch;
     gateway->pops = pops;
     gateway->lite = lite;
+    gateway->inflater = inflater;
+    gateway->gzip_sends = job_queue_new(front->loop, front->pieces);
     gateway->bridge = bridge_new(gateway);
     gateway->sessions = sessions_new(gateway);
     gateway->on_producer_request = transaction_on_request;
@@ -218,6 +222,7 @@ void messaging_close(struct messaging *messaging)
     grpc_server_free(messaging->server);
     messaging->server = NULL;
     consume_stop(&messaging->gateway);
+    job_queue_flush(messaging->gateway.gzip_sends);
     sessions_close_all(messaging->gateway.sessions);
     bridge_drain(messaging->gateway.bridge);
     ENSURE(messaging->gateway.calls == 0);
@@ -228,6 +233,7 @@ void messaging_free(struct messaging *messaging)
     if (!messaging)
         return;
     consume_close(&messaging->gateway);
+    job_queue_free(messaging->gateway.gzip_sends);
     health_service_free(messaging->health);
     route_cache_free(&messaging->gateway);
     gossip_free(messaging->gateway.gossip);

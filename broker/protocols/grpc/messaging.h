@@ -11,6 +11,7 @@
 struct dl_relay;
 struct messaging;
 struct dispatch;
+struct inflater;
 struct lite;
 struct pops;
 struct rng;
@@ -18,8 +19,8 @@ struct rng;
 /* Listens on grpcServerPort. `threads` do TLS and HTTP/2, and may be NULL. After an error *out may be set, and is
  * closed and freed as usual. */
 int messaging_open(struct front *front, struct rng *rng, struct dispatch *dispatch, struct pops *pops,
-                   struct lite *lite, struct net_threads *threads, struct messaging **out,
-                   struct err *err) MUSTCHECK;
+                   struct lite *lite, struct inflater *inflater, struct net_threads *threads,
+                   struct messaging **out, struct err *err) MUSTCHECK;
 /* Answers another replica's own request and returns true, if it is about gRPC clients. */
 bool messaging_on_relay(struct messaging *messaging, uint64_t ticket, const struct dl_relay *relay);
 /* Sends clients to other replicas, and answers the calls that wait for messages. */

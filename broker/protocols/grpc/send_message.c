@@ -13,6 +13,7 @@
 #include "broker/protocols/grpc/core/route_cache.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
+#include "broker/protocols/grpc/gzip_bodies.h"
 #include "broker/protocols/grpc/methods.h"
 #include "broker/protocols/grpc/sdk_placement.h"
 #include "broker/protocols/grpc/send_wire.h"
@@ -111,7 +112,7 @@ static bool shares_queue(const Mq__SystemProperties *a, const Mq__SystemProperti
            a->has_priority_case == b->has_priority_case && a->priority == b->priority;
 }
 
-/* Appends a further message of the batch. It has an arena of its own, because its body may be decompressed. */
+/* Appends a further message of the batch. It has an arena of its own, so that its properties do not stay in memory. */
 static Mq__Status *append(struct call *call, const Mq__Message *message, const struct submission_rules *rules,
                           struct bld *batch)
 {
@@ -250,13 +251,9 @@ static struct str placement_key(const struct settings *settings, const Mq__Syste
     return settings->grpc_placement == PLACEMENT_PROXY_CLUSTER ? values_str(system->message_group) : STR("");
 }
 
-void send_message_handle(struct call *call)
+static void place(struct call *call)
 {
     const Mq__SendMessageRequest *request = call->request;
-    if (request->n_messages == 0) {
-        call_fail(call, MQ__CODE__MESSAGE_CORRUPTED, "the request has no message");
-        return;
-    }
     const Mq__Message *message = request->messages[0];
     struct destination *to = call->data = arena_new(&call->arena, 1, sizeof *to);
     to->queue_id = -1;
@@ -273,4 +270,13 @@ void send_message_handle(struct call *call)
         route_cache_query(call, to->topic, on_route);
     else
         convert_and_submit(call);
+}
+
+void send_message_handle(struct call *call)
+{
+    const Mq__SendMessageRequest *request = call->request;
+    if (request->n_messages == 0)
+        call_fail(call, MQ__CODE__MESSAGE_CORRUPTED, "the request has no message");
+    else
+        gzip_bodies_inflate(call, place);
 }

@@ -6,7 +6,6 @@
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
 #include "common/protocol/codes.h"
-#include "common/protocol/compress.h"
 #include "common/protocol/lite.h"
 #include "common/protocol/send_header.h"
 
@@ -116,27 +115,12 @@ static Mq__Status *check_numbers(struct arena *arena, const Mq__SystemProperties
     return NULL;
 }
 
-/* Remoting consumers cannot read gzip, so a compressed body is stored plain. */
-static Mq__Status *read_body(struct arena *arena, const Mq__Message *message, int64_t max_bytes,
-                             struct str *body)
+static Mq__Status *check_body(struct arena *arena, struct str body, int64_t max_bytes)
 {
-    *body = values_str(message->body);
-    int rc = 0;
-    if (body->len > 0 && message->system_properties->body_encoding == MQ__ENCODING__GZIP) {
-        struct buf *plain;
-        rc = body_inflate(SYS_COMPRESSED, body->p, body->len, (size_t)max_bytes, &plain);
-        if (rc == 0) {
-            *body = (struct str){arena_copy(arena, buf_str(plain)), plain->len};
-            buf_unref(plain);
-        }
-    }
-    if (rc == ERR_TOO_LARGE || body->len > (size_t)max_bytes)
+    if (body.len > (size_t)max_bytes)
         return status_new(arena, MQ__CODE__MESSAGE_BODY_TOO_LARGE,
                           "the body is over maxMessageSize (%lld bytes)", (long long)max_bytes);
-    if (rc != 0)
-        return status_new(arena, MQ__CODE__MESSAGE_CORRUPTED,
-                          "the body is labelled GZIP, but is neither gzip nor zlib");
-    return body->len == 0 ? status_new(arena, MQ__CODE__MESSAGE_BODY_EMPTY, "the body is empty") : NULL;
+    return body.len == 0 ? status_new(arena, MQ__CODE__MESSAGE_BODY_EMPTY, "the body is empty") : NULL;
 }
 
 static Mq__MessageType type_of(const Mq__SystemProperties *system)
@@ -235,7 +219,8 @@ Mq__Status *submission_convert(struct arena *arena, const Mq__Message *message,
         return status_new(arena, MQ__CODE__ILLEGAL_MESSAGE_ID,
                           "the message has no system properties, and so no id");
     size_t bytes = 0;
-    Mq__Status *failure = read_body(arena, message, rules->body_max_bytes, &out->body);
+    out->body = values_str(message->body);
+    Mq__Status *failure = check_body(arena, out->body, rules->body_max_bytes);
     failure = failure ? failure : check_user_properties(arena, message, &bytes);
     failure = failure ? failure : check_labels(arena, system, &bytes);
     failure = failure ? failure : check_numbers(arena, system, rules);

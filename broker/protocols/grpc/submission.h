@@ -24,7 +24,7 @@ struct submission {
     int64_t born_ms;
 };
 
-/* Fills `out` and returns NULL, or returns the status that names the broken rule. A compressed body is decompressed. */
+/* Fills `out` and returns NULL, or returns the status that names the broken rule. The body is plain (gzip_bodies.h). */
 Mq__Status *submission_convert(struct arena *arena, const Mq__Message *message,
                                const struct submission_rules *rules, struct submission *out);
 

@@ -14,46 +14,10 @@
 #define PULL_BODY_MAX           4096u  /* no client sends any; it is held with the pull */
 #define SUBSCRIPTIONS_NODES_MAX 10000u /* This limits the JSON of one consumer's topics. */
 
-static void answer(struct pending *p, const struct pull_result *r)
-{
-    static const int32_t codes[] = {[PULL_FOUND] = RC_SUCCESS,
-                                    [PULL_NOTHING_NEW] = RC_PULL_NOT_FOUND,
-                                    [PULL_NO_MATCH] = RC_PULL_RETRY_IMMEDIATELY,
-                                    [PULL_OFFSET_MOVED] = RC_PULL_OFFSET_MOVED};
-    struct remoting_out out;
-    reply_begin(&p->reply, &out, codes[r->status], str_of(r->reason));
-    remoting_put_i64(&out, "suggestWhichBrokerId", r->suggested_broker);
-    uint64_t delta = p->logical.is_set ? p->logical.first_offset : 0;
-    remoting_put_i64(&out, "nextBeginOffset", (int64_t)(r->next_offset + delta));
-    remoting_put_i64(&out, "minOffset", (int64_t)(r->min_offset + delta));
-    remoting_put_i64(&out, "maxOffset", (int64_t)(r->max_offset + delta));
-    if (p->logical.is_set) {
-        const struct front *f = p->context;
-        remoting_put_i64(&out, FIELD_OFFSET_DELTA, (int64_t)delta);
-        remoting_put_str(&out, FIELD_STORED_BY, str_of(f->settings->broker_name));
-    }
-    if (r->history_id != 0)
-        remoting_put_i64(&out, FIELD_HISTORY, r->history_id);
-    if (r->browsed.topic_id != 0) {
-        remoting_put_i64(&out, FIELD_TOPIC_ID, r->browsed.topic_id);
-        remoting_put_i64(&out, FIELD_EPOCH, r->browsed.epoch);
-        remoting_put_i64(&out, FIELD_EPOCH_START, r->browsed.epoch_start + (int64_t)delta);
-    }
-    reply_out(&p->reply, &out, r->messages);
-}
-
-static void adapt_and_answer(struct pending *p, struct pull_result r, const struct json *subscriptions)
-{
-    const struct front *f = p->context;
-    if (r.messages)
-        r.messages = pull_response_adapt(p->reply.library, subscriptions, r.messages,
-                                         (size_t)f->settings->pull_bytes_max, &r.next_offset);
-    answer(p, &r);
-}
-
 static void answer_adapted(struct pending *p, const struct pull_result *r)
 {
-    adapt_and_answer(p, *r, NULL);
+    const struct consume_handlers *handlers = p->user;
+    pull_response_adapt(handlers->pull_responses, p, r, NULL);
 }
 
 /* Returns the subscriptions of the consumer whose group's retries these are, or NULL if they are not known. */
@@ -78,9 +42,8 @@ static struct json_doc *find_subscriptions(const struct pending *p, const struct
 
 static void answer_own_retries(struct pending *p, const struct pull_result *r)
 {
-    struct json_doc *doc = find_subscriptions(p, r->messages);
-    adapt_and_answer(p, *r, doc ? json_root(doc) : NULL);
-    json_free(doc);
+    const struct consume_handlers *handlers = p->user;
+    pull_response_adapt(handlers->pull_responses, p, r, find_subscriptions(p, r->messages));
 }
 
 static bool reads_own_retries(const struct pull_order *o)
@@ -103,7 +66,7 @@ void handle_pull(struct request *req)
                            .expression = remoting_str(cmd, "subscription"),
                            .subscription_version = remoting_i64_or(cmd, "subVersion", 0),
                            .commit_offset = remoting_i64_or(cmd, "commitOffset", -1),
-                           .done = answer};
+                           .done = pull_response_send};
     if (remoting_i32(cmd, "queueId", &o.queue_id) != 0 || remoting_i64(cmd, "queueOffset", &o.offset) != 0 ||
         remoting_i32(cmd, "maxMsgNums", &count) != 0 || remoting_i32(cmd, "sysFlag", &sys_flag) != 0) {
         reply_code(&req->reply, RC_INVALID_PARAMETER,

@@ -35,6 +35,7 @@ struct consume_handlers {
     const struct pulling *pulling;
     struct lite *lite;
     struct statics *statics;
+    struct pull_responses *pull_responses;
 };
 
 /* Serves heartbeats, rebalancing and questions to clients. */

@@ -354,7 +354,8 @@ static void start_modules(struct replica *r)
     struct err err;
     int rc = modules_start_before(m, MODULE_backup, &err);
     rc = rc != 0 ? rc
-                 : messaging_open(&m->f, m->rng, m->dispatch, m->pops, m->lite, NULL, &r->messaging, &err);
+                 : messaging_open(&m->f, m->rng, m->dispatch, m->pops, m->lite, m->inflater, NULL,
+                                  &r->messaging, &err);
     rc = rc != 0 ? rc : modules_start(m, MODULE_sites, &err);
     rc = rc != 0 ? rc : modules_start(m, MODULE_repair, &err);
     ENSURE(rc == 0);

@@ -2,15 +2,12 @@
 #include "broker/messaging/groups/policy.h"
 #include "broker/pipeline/config/settings.h"
 #include "broker/protocols/grpc/consume/internal.h"
-#include "broker/protocols/grpc/consume/large_responses.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/consume/spare.h"
-#include "broker/protocols/grpc/core/inflater.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/state/light/config.h"
 #include "common/base/mem.h"
-
-#define INFLATED_SHARE 8u /* Inflated bodies are kept in connectionsMaxBytes divided by this. */
+#include "common/runtime/job_queue.h"
 
 static void on_session_end(struct session *session)
 {
@@ -42,9 +39,7 @@ void consume_open(struct gateway *gateway)
 {
     gateway->consume = mem_new(1, sizeof *gateway->consume);
     gateway->consume->renewals = renewal_new(gateway->front);
-    gateway->consume->inflater = inflater_new(
-        gateway->front->loop, (size_t)gateway->front->settings->conns_max_bytes / INFLATED_SHARE);
-    gateway->consume->large_responses = large_responses_new(gateway->front);
+    gateway->consume->large_responses = job_queue_new(gateway->front->loop, gateway->front->pieces);
     gateway->hooks =
         (struct gateway_hooks){.on_session_end = on_session_end, .on_request = lite_sync_on_request};
 }
@@ -52,15 +47,14 @@ void consume_open(struct gateway *gateway)
 void consume_stop(struct gateway *gateway)
 {
     receive_end_all(gateway->consume);
-    large_responses_flush(gateway->consume->large_responses);
+    job_queue_flush(gateway->consume->large_responses);
 }
 
 void consume_close(struct gateway *gateway)
 {
     ENSURE(LIST_EMPTY(&gateway->consume->receives));
     renewal_free(gateway->consume->renewals);
-    inflater_free(gateway->consume->inflater);
-    large_responses_free(gateway->consume->large_responses);
+    job_queue_free(gateway->consume->large_responses);
     free(gateway->consume);
     gateway->consume = NULL;
 }

@@ -10,8 +10,7 @@
 
 struct grpc_consume {
     struct renewals *renewals;
-    struct inflater *inflater;
-    struct large_responses *large_responses;
+    struct job_queue *large_responses;
     LIST_HEAD(, receive) receives; /* These ReceiveMessage calls are not finished. */
 };
 

@@ -106,8 +106,7 @@ static void deliver(struct receive *r, const struct bridge_result *result)
     int rc = stream_deliver(r->call, &r->source, r->lite, result);
     r->waiting = rc == ERR_TOO_LARGE;
     if (r->waiting)
-        large_responses_add(r->call->gateway->consume->large_responses, r->call, &r->source, r->lite, result,
-                            on_written);
+        large_responses_add(r->call, &r->source, r->lite, result, on_written);
     else
         on_written(r->call, rc == 0);
 }

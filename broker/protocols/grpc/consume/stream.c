@@ -4,11 +4,11 @@
 #include <sys/param.h>
 
 #include "broker/pipeline/config/settings.h"
+#include "broker/pipeline/message/inflater.h"
 #include "broker/protocols/grpc/consume/encoding.h"
 #include "broker/protocols/grpc/consume/internal.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
-#include "broker/protocols/grpc/core/inflater.h"
 #include "broker/protocols/grpc/core/status.h"
 #include "broker/protocols/grpc/core/values.h"
 #include "broker/state/base/hash.h"
@@ -16,6 +16,7 @@
 #include "common/base/mem.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/lite.h"
+#include "common/runtime/job_queue.h"
 
 #define ENVELOPE_BYTES (128u << 10) /* It covers what a call holds besides one body. */
 
@@ -93,8 +94,7 @@ static int inflate_within(struct stream *s, const struct message *m, size_t max_
 {
     if (!(m->sys_flag & SYS_COMPRESSED))
         return m->body.len > max_bytes ? ERR_TOO_LARGE : 0;
-    return inflater_inflate(s->call->gateway->consume->inflater, m, max_bytes, work_bytes, &s->inflation,
-                            plain);
+    return inflater_inflate(s->call->gateway->inflater, m, max_bytes, work_bytes, &s->inflation, plain);
 }
 
 /* `stored` are the bytes of `m`. Returns false if that needs more work than is left, or than a small stream may do. */
@@ -289,7 +289,7 @@ struct stream *stream_begin(struct call *call, const struct receipt *source, boo
 
 bool stream_advance(struct stream *s)
 {
-    return add_items(s, STREAM_STEP_BYTES);
+    return add_items(s, JOB_STEP_BYTES);
 }
 
 bool stream_end(struct stream *s)

@@ -12,7 +12,6 @@
 
 #define STREAM_SMALL_BYTES \
     (512u << 10) /* A response with more stored or inflated bytes is written in steps. */
-#define STREAM_STEP_BYTES (128u << 10)
 
 /* These two write one element of the stream. They return false if the client will not get it. */
 bool stream_write_status(struct call *call, Mq__Status *status);
@@ -30,7 +29,7 @@ int stream_deliver(struct call *call, const struct receipt *source, bool lite,
 /* These three do the same in steps. The messages are lent until stream_end. */
 struct stream *stream_begin(struct call *call, const struct receipt *source, bool lite,
                             const struct bridge_result *result);
-/* Inflates about STREAM_STEP_BYTES. Returns true if all is ready for stream_end. */
+/* Inflates about JOB_STEP_BYTES. Returns true if all is ready for stream_end. */
 bool stream_advance(struct stream *s);
 /* Writes the response, and frees the stream. Returns false if the client gets no message. */
 bool stream_end(struct stream *s);

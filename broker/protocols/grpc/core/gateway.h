@@ -27,6 +27,8 @@ struct gateway {
     struct dispatch *dispatch;
     struct pops *pops;
     struct lite *lite;
+    struct inflater *inflater;
+    struct job_queue *gzip_sends; /* This belongs to gzip_bodies.c. */
     struct bridge *bridge;
     struct sessions *sessions;
     struct gateway_hooks hooks;

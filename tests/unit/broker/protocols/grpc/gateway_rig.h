@@ -411,8 +411,9 @@ static void open_gateway(void)
     open_pipeline();
     rig.settings.grpc_port = 8081;
     struct err err;
-    ck_assert_int_eq(
-        messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, rig.m.pops, rig.m.lite, NULL, &messaging, &err), 0);
+    ck_assert_int_eq(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, rig.m.pops, rig.m.lite, rig.m.inflater,
+                                    NULL, &messaging, &err),
+                     0);
     app = new_sdk("app@1", APP_IP);
     settle();
 }

@@ -14,8 +14,8 @@ START_TEST(test_without_a_port_there_is_no_service)
     struct messaging *none = NULL;
     struct err err;
     rig.settings.grpc_port = 0;
-    ck_assert(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, rig.m.pops, rig.m.lite, NULL, &none, &err) ==
-                  0 &&
+    ck_assert(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, rig.m.pops, rig.m.lite, rig.m.inflater, NULL,
+                             &none, &err) == 0 &&
               !none);
     ck_assert(!messaging_on_relay(none, 1, &(struct dl_relay){0}) && !messaging_owes_responses(none));
     ck_assert_uint_eq(messaging_stats(none).connections, 0);
@@ -31,9 +31,9 @@ START_TEST(test_a_port_in_use_is_reported_with_its_setting)
     struct messaging *second = NULL;
     struct err err;
     server.is_port_taken = true;
-    ck_assert_int_eq(
-        messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, rig.m.pops, rig.m.lite, NULL, &second, &err),
-        ERR_LOCKED);
+    ck_assert_int_eq(messaging_open(&rig.f, rig.m.rng, rig.m.dispatch, rig.m.pops, rig.m.lite, rig.m.inflater,
+                                    NULL, &second, &err),
+                     ERR_LOCKED);
     ck_assert_str_eq(err.text, "grpcServerPort: the port is in use");
     messaging_close(second);
     messaging_free(second);

@@ -1,7 +1,10 @@
 /* What Go, C++ and ali-ons are given of messages that they would drop or misread as stored. */
 #define RIG_MODULES \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
+#include "broker/pipeline/context/counters.h"
+#include "common/base/mem.h"
 #include "common/protocol/compress.h"
+#include "common/runtime/job_queue.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"
 
 #define JAVA    {LANG_JAVA, VERSION_5_0_0}
@@ -98,6 +101,52 @@ START_TEST(what_no_longer_fits_is_left_for_the_next_pull)
 }
 END_TEST
 
+static void store_large(const char *method)
+{
+    char *body = memset(mem_new(JOB_TURN_BYTES + 1, 1), 'a', JOB_TURN_BYTES);
+    send_compressed(method, body, 0);
+    free(body);
+    pull_as((struct client_library)JAVA, 0, 1, &(struct message){0}); /* A first pull waits for the log. */
+}
+
+/* The loop gets no turn. */
+static void begin_go_pull(int32_t opaque)
+{
+    rig.language = LANG_GO;
+    rig_again(opaque);
+    rig_ask(opaque, PULL_MESSAGE, PULL_FIELDS("T", "0", "0", text(OWN_FILTER), "*"));
+}
+
+START_TEST(a_turn_sends_one_large_inflated_response)
+{
+    store_large(_i == 0 ? "LZ4" : "ZSTD");
+    for (int32_t opaque = 1; opaque <= 3; opaque++)
+        begin_go_pull(opaque);
+    ck_assert_uint_gt(rig.f.counters->cold_read_bytes, 0);
+    for (int32_t opaque = 1; opaque <= 3; opaque++) {
+        ck_assert(!rig_answered(opaque));
+        rig_until(rig_answered(opaque));
+        struct message m;
+        struct str body = rig_answer(opaque)->body;
+        ck_assert_int_eq(message_decode((const uint8_t *)body.p, body.len, true, &m), 0);
+        ck_assert_uint_eq(m.body.len, JOB_TURN_BYTES);
+    }
+    ck_assert_uint_eq(rig.f.counters->cold_read_bytes, 0);
+    begin_go_pull(1); /* The shutdown asserts that no job is left. */
+}
+END_TEST
+
+START_TEST(nothing_is_inflated_for_a_client_with_too_many_unread_responses)
+{
+    store_large("LZ4");
+    begin_go_pull(1);
+    connections[rig.conn_id].backlog = (size_t)rig.settings.reads_max_bytes + (size_t)_i;
+    rig_until(rig_answered(1));
+    ck_assert_int_eq(rig_answer(1)->code, _i == 0 ? RC_SUCCESS : RC_SYSTEM_BUSY);
+    ck_assert_uint_eq(rig.f.counters->cold_read_bytes, 0);
+}
+END_TEST
+
 START_TEST(a_body_that_cannot_be_inflated_is_passed_on_with_its_successors)
 {
     send_as_stored(STR("no frame"), 0x201, 0);
@@ -162,6 +211,8 @@ int main(void)
     TCase *tc = clocked_case(suite, begin_clocked);
     tcase_add_loop_test(tc, clients_that_know_only_zlib_get_other_bodies_plain, 0, 3);
     tcase_add_test(tc, what_no_longer_fits_is_left_for_the_next_pull);
+    tcase_add_loop_test(tc, a_turn_sends_one_large_inflated_response, 0, 2);
+    tcase_add_loop_test(tc, nothing_is_inflated_for_a_client_with_too_many_unread_responses, 0, 2);
     tcase_add_test(tc, a_body_that_cannot_be_inflated_is_passed_on_with_its_successors);
     tcase_add_test(tc, ali_ons_is_never_told_of_more_retries_than_it_accepts);
     tcase_add_loop_test(tc, ali_ons_gets_a_retry_under_its_first_topic_if_it_has_a_handler_for_that, 0, 4);

@@ -1,5 +1,5 @@
 /* test_receive.c - the pops of a ReceiveMessage call, their timing, and what becomes of each popped message. */
-#define RIG_MODULES MODULE_client_handlers, MODULE_admin_handlers
+#define RIG_MODULES MODULE_client_handlers, MODULE_admin_handlers, MODULE_inflater
 #include "broker/protocols/grpc/consume/large_responses.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
@@ -443,7 +443,7 @@ START_TEST(test_a_turn_writes_one_large_response_and_topics_take_turns)
     ck_assert_uint_gt(rig.f.counters->cold_read_bytes, 0);
     queued_for_threads--;
     skip_time(1);
-    static const size_t order[] = {0, 1, 4, 2, 3};
+    static const size_t order[] = {0, 4, 1, 2, 3};
     for (size_t i = 0; i < COUNT(order); i++) {
         rig_until(calls[order[i]]->count > 0);
         for (size_t later = i + 1; later < COUNT(order); later++)

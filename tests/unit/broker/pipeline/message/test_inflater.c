@@ -1,5 +1,5 @@
 /* A body is inflated in bounded steps and once for all readers, and the results take bounded memory. */
-#include "broker/protocols/grpc/core/inflater.h"
+#include "broker/pipeline/message/inflater.h"
 #include "common/base/mem.h"
 #include "tests/lib/check_run.h"
 

@@ -1,8 +1,9 @@
 /* inflater.c - the table of recent results, the least recently used first; see inflater.h. */
-#include "broker/protocols/grpc/core/inflater.h"
+#include "broker/pipeline/message/inflater.h"
 
 #include <sys/queue.h>
 
+#include "broker/pipeline/context/events.h"
 #include "common/base/crc.h"
 #include "common/base/mem.h"
 #include "common/base/table.h"
@@ -127,3 +128,12 @@ void inflater_free(struct inflater *inflater)
     timer_release(&inflater->idle);
     free(inflater);
 }
+
+static void on_free(void *self, const struct front_event *)
+{
+    inflater_free(self);
+}
+
+const struct module inflater_module = {{
+    [EVENT_FREE] = on_free,
+}};
