@@ -1,6 +1,7 @@
 #include "common/runtime/pieces.h"
 
 #include <stddef.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/mem.h"
@@ -72,7 +73,7 @@ static uint64_t left_us(struct pieces *p)
         p->turn_ms = now_ms;
         p->spent_us = 0;
     }
-    return p->spent_us < PIECES_TURN_US ? PIECES_TURN_US - p->spent_us : 0;
+    return PIECES_TURN_US - MIN(p->spent_us + p->cut_us, PIECES_TURN_US);
 }
 
 static void run(struct pieces *p)
@@ -86,13 +87,18 @@ static void run(struct pieces *p)
     }
     p->running = false;
     p->spent_us += now_us - begun_us;
-    if (!TAILQ_EMPTY(&p->waiting))
+    if (now_us > begun_us)
+        p->paused_us = now_us;
+    if (TAILQ_EMPTY(&p->waiting))
+        p->cut_us = 0;
+    else
         timer_start(&p->again, 0);
 }
 
 static void on_again(void *arg)
 {
     struct pieces *p = arg;
+    p->cut_us = PIECES_TURN_US - MIN(MAX(clock_mono_us() - p->paused_us, PIECES_TURN_MIN_US), PIECES_TURN_US);
     p->turn_ms = 0; /* a new turn, even if it began in the same millisecond */
     run(p);
 }

@@ -6,6 +6,9 @@
  * a millisecond each. All works together get PIECES_TURN_US of every turn, one piece each in rotation. The works
  * of one client have one place in that rotation between them, so its thousand slow ones delay others as one does.
  *
+ * A request passes through several turns. So while works are left over from the last turn, they get only as much time
+ * as everything else has taken since, but at least PIECES_TURN_MIN_US. An otherwise idle loop then turns quickly.
+ *
  * Tables may change between two pieces: walk.h goes through them all the same. Loop thread only.
  */
 #ifndef COMMON_PIECES_H
@@ -15,7 +18,8 @@
 
 #include "common/runtime/loop.h"
 
-#define PIECES_TURN_US 2000u
+#define PIECES_TURN_US     2000u
+#define PIECES_TURN_MIN_US 200u
 
 /* One long work; its owner's memory. */
 struct piecework {
@@ -36,6 +40,8 @@ struct pieces {
     TAILQ_HEAD(, piecework) waiting;
     struct share *shares;       /* by client */
     uint64_t turn_ms, spent_us; /* in the turn that began at turn_ms */
+    uint64_t cut_us;            /* A turn gets so much less than PIECES_TURN_US. */
+    uint64_t paused_us;         /* The monotonic time at which the last run ended. */
     bool running;
 };
 

@@ -8,6 +8,7 @@
 #include "common/runtime/pieces.h"
 #include "tests/lib/check_run.h"
 #include "tests/lib/hang_guard.h"
+#include "tests/lib/paused_clock.h"
 
 static struct loop *loop;
 static struct pieces pieces;
@@ -106,6 +107,46 @@ START_TEST(long_works_take_turns)
         if (b->done > 0 && a->left > 0)
             ck_assert_int_le(abs((int)a->left - (int)b->left), PIECES_TURN_US / 100 + 1);
     }
+}
+END_TEST
+
+static void pass_us(uint32_t us)
+{
+    paused_clock.monotonic.tv_nsec += (long)us * 1000;
+}
+
+static bool take_100_us(void *done)
+{
+    pass_us(100);
+    ++*(uint32_t *)done;
+    return true;
+}
+
+START_TEST(work_that_is_left_over_gets_as_much_time_as_all_else)
+{
+    static const struct {
+        uint32_t other_us, own_us;
+    } turns[] = {
+        {0, PIECES_TURN_MIN_US}, {700, 700}, {3 * PIECES_TURN_US, PIECES_TURN_US}, {0, PIECES_TURN_MIN_US}};
+    pause_clock();
+    paused_clock.monotonic = (struct timespec){.tv_sec = paused_clock.monotonic.tv_sec + 1};
+    uint32_t done = 0;
+    struct piecework work = {.next = take_100_us, .arg = &done};
+    pieces_start(&pieces, &work);
+    ck_assert_uint_eq(done, PIECES_TURN_US / 100);
+    for (size_t i = 0; i < sizeof turns / sizeof *turns; i++) {
+        done = 0;
+        pass_us(turns[i].other_us);
+        loop_turn(loop, 0);
+        ck_assert_uint_eq(done, turns[i].own_us / 100);
+    }
+    pieces_stop(&pieces, &work);
+    loop_turn(loop, 0);
+    done = 0;
+    pieces_start(&pieces, &work);
+    ck_assert_uint_eq(done, PIECES_TURN_US / 100);
+    pieces_stop(&pieces, &work);
+    paused_clock.active = false;
 }
 END_TEST
 
@@ -246,6 +287,7 @@ int main(void)
     tcase_add_test(t, short_work_is_done_at_once);
     tcase_add_test(t, work_may_begin_again);
     tcase_add_test(t, long_works_take_turns);
+    tcase_add_test(t, work_that_is_left_over_gets_as_much_time_as_all_else);
     tcase_add_test(t, many_works_of_one_client_count_as_one);
     tcase_add_test(t, stopped_work_is_left_alone);
     tcase_add_test(t, a_walk_meets_everybody_once);
