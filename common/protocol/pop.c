@@ -62,17 +62,17 @@ size_t pop_handle_format(const struct pop_handle *handle, char text[POP_HANDLE_M
 
 /* Takes the next word of a handle, and returns false unless it is a number. Every ack has seven of them, and one pass
  * over plain digits costs half as much as cutting and converting. */
-static bool cut_number(struct str *text, int64_t *number)
+__attribute__((always_inline)) static inline bool cut_number(struct str *text, int64_t *number)
 {
-    size_t len = 0, max_len = MIN(text->len, SAFE_DIGITS);
-    int64_t value = 0;
-    for (unsigned digit; len < max_len && (digit = (unsigned char)text->p[len] - (unsigned)'0') <= 9; len++)
+    const char *at = text->p, *end = at + text->len;
+    uint64_t value = 0;
+    for (unsigned digit; at < end && (digit = (unsigned char)*at - (unsigned)'0') <= 9; at++)
         value = value * 10 + digit;
-    if (len == 0 || (len < text->len && text->p[len] != ' '))
+    if ((size_t)(at - text->p) - 1 >= SAFE_DIGITS || (at < end && *at != ' '))
         return str_to_i64(str_cut(text, ' '), number);
-    len += len < text->len;
-    *text = (struct str){text->p + len, text->len - len};
-    *number = value;
+    at += at < end;
+    *text = (struct str){at, (size_t)(end - at)};
+    *number = (int64_t)value;
     return true;
 }
 
@@ -84,7 +84,8 @@ int pop_handle_parse(struct str text, struct pop_handle *handle, struct err *err
     if (text.len >= POP_HANDLE_MAX)
         return err_set(err, ERR_INVALID, "the receipt handle is malformed: it has over %u bytes",
                        POP_HANDLE_MAX - 1);
-    for (; text.len > 0 && count < WORDS; count++) {
+#pragma GCC unroll 9
+    for (; count < WORDS && text.len > 0; count++) {
         if (count == BROKER)
             broker = str_cut(&text, ' ');
         else if (!cut_number(&text, &numbers[count]) || (numbers[count] < 0 && count != POSITION))

@@ -35,13 +35,21 @@ static struct key page_key(const struct lease_queue_rec *q, uint64_t page)
 
 /* ---- queues ---- */
 
+#define SCANNED_QUEUES_MAX \
+    16u /* Passing so many queues of a topic costs less than making and hashing a key. */
+
 struct lease_queue_rec *lease_table_find(const struct state *s, const struct topic_rec *t, struct str group,
                                          uint32_t queue_id)
 {
     if (!t->leases || group.len == 0 || group.len > GROUP_NAME_MAX || queue_id >= t->t.queue_count)
         return NULL;
+    struct lease_queue_rec *q = t->leases;
+    for (uint32_t i = 0; q && i < SCANNED_QUEUES_MAX; i++, q = q->topic_next)
+        if (q->queue_id == queue_id && str_eq(q->group, group))
+            return q;
+    if (!q)
+        return NULL;
     struct key key = key_of_group(LEASE_QUEUES_LETTER, t->t.uid, queue_id, group);
-    struct lease_queue_rec *q;
     HASH_FIND(hh, s->leases.queues, key.bytes + 1, key.len - 1, q);
     return q;
 }
