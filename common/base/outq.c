@@ -8,7 +8,7 @@
 
 #define OUTQ_PARTS_FIRST      4u
 #define OUTQ_PARTS_KEEP       16u          /* an idle queue holds no more than this */
-#define OUTQ_TAIL_FIRST_BYTES 1024u        /* one small answer */
+#define OUTQ_TAIL_FIRST_BYTES 1024u        /* one small answer, or a header between two references */
 #define OUTQ_TAIL_BYTES       (16u * 1024) /* more of them */
 #define OUTQ_COPY_MAX_BYTES   (1024u * 1024)
 #define OUTQ_SMALL_BYTES      1024u /* so few bytes are copied: cheaper than a vector of their own */
@@ -53,7 +53,7 @@ void outq_copy(struct outq *q, const void *data, size_t len)
     }
     while (len > 0) {
         size_t n = len < OUTQ_COPY_MAX_BYTES ? len : OUTQ_COPY_MAX_BYTES;
-        size_t cap = q->count == 0 ? OUTQ_TAIL_FIRST_BYTES : OUTQ_TAIL_BYTES;
+        size_t cap = q->tail_is_private ? OUTQ_TAIL_BYTES : OUTQ_TAIL_FIRST_BYTES;
         struct buf *b = buf_new(n > cap ? n : cap);
         memcpy(b->data, p, n);
         b->len = (uint32_t)n;

@@ -6,8 +6,9 @@
  */
 #include "common/grpc/grpc_internal.h"
 
-#define CALL_ID_BASE (UINT64_C(1) << 62)
-#define HEADERS_MAX  5 /* No header block of a response has more fields. */
+#define CALL_ID_BASE     (UINT64_C(1) << 62)
+#define HEADERS_MAX      5     /* No header block of a response has more fields. */
+#define SHARED_MIN_BYTES 4096u /* Less output is cheaper to copy than to refer to. */
 
 /* ---- the response ---- */
 
@@ -99,14 +100,26 @@ static ssize_t size_data_frame(nghttp2_session *session, int32_t stream_id, uint
     return (ssize_t)call->output.bytes;
 }
 
+/* A reference keeps the whole buffer in memory, but counts only with its own length. So the socket's queue gets one
+ * only if flow control lets the rest of the output follow without a pause for the client. */
+static bool may_share_output(struct grpc_call *call)
+{
+    nghttp2_session *session = grpc_connection_session(call->connection);
+    return nghttp2_session_get_stream_remote_window_size(session, call->stream_id) >=
+               (int64_t)call->output.bytes &&
+           nghttp2_session_get_remote_window_size(session) >= (int64_t)call->connection->held_bytes;
+}
+
 void grpc_call_write_output(struct grpc_call *call, size_t len)
 {
     while (len > 0) {
-        struct iovec part;
-        size_t part_len;
-        ENSURE(outq_vectors(&call->output, &part, 1, &part_len) == 1);
-        size_t count = part_len < len ? part_len : len;
-        grpc_connection_write(call->connection, part.iov_base, count);
+        ENSURE(call->output.count > 0);
+        struct out_part part = call->output.parts[call->output.first];
+        size_t count = part.len < len ? part.len : len;
+        if (count >= SHARED_MIN_BYTES && may_share_output(call))
+            grpc_connection_write_slice(call->connection, part.b, part.offset, count);
+        else
+            grpc_connection_write(call->connection, part.b->data + part.offset, count);
         outq_written(&call->output, count);
         len -= count;
     }

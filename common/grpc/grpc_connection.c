@@ -1,8 +1,8 @@
 /*
  * grpc_connection.c - one HTTP/2 connection: it joins a socket to an nghttp2 session, and its streams to calls.
  *
- * All that flow control permits goes to the socket's queue at once. The listener's limits bound that queue, and it
- * always ends on a frame boundary.
+ * What flow control permits goes to the socket's queue, and a large response in parts of GRPC_FLUSH_MAX_BYTES, one in a
+ * turn. The listener's limits bound that queue, and it always ends on a frame boundary.
  */
 #include "common/base/log.h"
 #include "common/base/mem.h"
@@ -92,6 +92,7 @@ static void free_connection(struct grpc_connection *connection)
     grpc_connection_close(connection);
     timer_release(&connection->ping_timer);
     timer_release(&connection->deadline_timer);
+    timer_release(&connection->flush_timer);
     nghttp2_session_del(grpc_connection_session(connection));
     timer_release(&connection->pack_timer);
     grpc_arena_release(&connection->arena);
@@ -259,7 +260,10 @@ static int write_data_frame(nghttp2_session *session, nghttp2_frame *frame, cons
     grpc_connection_write(connection, frame_header, FRAME_HEADER_BYTES);
     grpc_call_write_output(source->ptr, len);
     earn_budget(connection, CONTROL_FRAMES_PER_DATA);
-    return conn_is_open(connection->conn) ? 0 : NGHTTP2_ERR_CALLBACK_FAILURE;
+    if (!conn_is_open(connection->conn))
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
+    connection->flushed_bytes += len;
+    return connection->flushed_bytes < GRPC_FLUSH_MAX_BYTES ? 0 : NGHTTP2_ERR_PAUSE;
 }
 
 static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, void *connection)
@@ -356,7 +360,7 @@ void grpc_connection_open(struct conn *conn, struct grpc_worker *worker)
     connection->private_session = new_session(connection, protected_mode_refuses(conn_peer_address(conn)));
     connection->control_budget = CONTROL_FRAMES_MAX;
     connection->last_input_ms = connection->refilled_ms = loop_now_ms(worker->loop);
-    grpc_connection_start_pack_timer(connection);
+    grpc_connection_init_timers(connection);
     connection->next_deadline_ms = UINT64_MAX;
     timer_init(&connection->deadline_timer, worker->loop, grpc_call_check_deadlines, connection);
     timer_init(&connection->ping_timer, worker->loop, on_ping_timer, connection);

@@ -25,7 +25,8 @@
 #define GRPC_METADATA_MAX_BYTES (16u * 1024) /* This limits the names and values of one request's headers. */
 #define GRPC_METADATA_USUAL_BYTES \
     768u /* So much lies in the call itself. It holds the headers of the SDKs. */
-#define GRPC_LOG_EVERY_MS 1000u
+#define GRPC_FLUSH_MAX_BYTES (512u << 10) /* A flush leaves further DATA for the next turn. */
+#define GRPC_LOG_EVERY_MS    1000u
 
 TAILQ_HEAD(grpc_call_list, grpc_call);
 
@@ -95,7 +96,12 @@ struct grpc_connection {
     nghttp2_session *private_session; /* Only grpc_connection_session may read this. */
     struct grpc_arena arena;
     struct timer pack_timer; /* It runs while the arena is not packed. */
+    uint64_t packed_ms;
+    uint32_t pack_after_ms;
     bool recently_used;
+    size_t flushed_bytes; /* The last flush has written so much DATA. */
+    /* It runs while that is GRPC_FLUSH_MAX_BYTES or more, and no flush is done until then. */
+    struct timer flush_timer;
     struct wr gathered; /* During a flush, small frames are collected here for one write. */
     struct timer ping_timer;
     struct timer deadline_timer; /* It is due at next_deadline_ms, unless that is UINT64_MAX. */
@@ -173,12 +179,15 @@ void grpc_call_close(struct grpc_call *call);
 
 /* Returns the session, unpacked. The pointer must not be kept beyond the current callback of the loop. */
 nghttp2_session *grpc_connection_session(struct grpc_connection *connection);
-/* Hands all that HTTP/2 may send now to the socket's queue. It may close calls, and the connection. */
+/* Hands what HTTP/2 may send now to the socket's queue. It may close calls, and the connection. */
 void grpc_connection_flush(struct grpc_connection *connection);
 /* Takes output of the session, during a flush. */
 void grpc_connection_write(struct grpc_connection *connection, const void *bytes, size_t len);
-/* Initializes and starts the timer that packs the session while it is idle. */
-void grpc_connection_start_pack_timer(struct grpc_connection *connection);
+/* The same without a copy. It takes a reference of its own. */
+void grpc_connection_write_slice(struct grpc_connection *connection, struct buf *b, size_t offset,
+                                 size_t len);
+/* Initializes flush_timer and pack_timer, and starts the latter. */
+void grpc_connection_init_timers(struct grpc_connection *connection);
 
 /* ---- grpc_call.c ---- */
 

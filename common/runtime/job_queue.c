@@ -1,6 +1,8 @@
 /* job_queue.c - the jobs of each key, and the rotation of keys; see job_queue.h. */
 #include "common/runtime/job_queue.h"
 
+#include <sys/param.h>
+
 #include "common/base/mem.h"
 #include "common/base/table.h"
 
@@ -17,6 +19,7 @@ struct job_queue {
     struct lane *lanes;
     STAILQ_HEAD(, lane) rotation; /* The first job of the first lane is the current one. */
     bool is_ready;                /* That job needs no more steps. */
+    size_t owed_bytes; /* The finished jobs have handled so much, less JOB_TURN_BYTES for each turn. */
     struct piecework work;
     struct timer resume; /* While there is a job, either this or `work` is pending. */
 };
@@ -56,9 +59,9 @@ static size_t finish_current(struct job_queue *queue)
 static void on_resume(void *arg)
 {
     struct job_queue *queue = arg;
-    for (size_t bytes = 0; queue->lanes && !queue->work.waits;
-         bytes += JOB_MIN_BYTES + finish_current(queue)) {
-        if (bytes >= JOB_TURN_BYTES) {
+    queue->owed_bytes -= MIN(queue->owed_bytes, JOB_TURN_BYTES);
+    while (queue->lanes && !queue->work.waits) {
+        if (queue->owed_bytes >= JOB_TURN_BYTES) {
             timer_start(&queue->resume, 0);
             return;
         }
@@ -71,6 +74,7 @@ static void on_resume(void *arg)
             timer_start(&queue->resume, 1);
             return;
         }
+        queue->owed_bytes += JOB_MIN_BYTES + finish_current(queue);
     }
 }
 

@@ -12,8 +12,9 @@
 #include "common/runtime/pieces.h"
 
 #define JOB_STEP_BYTES (128u << 10) /* A step handles about so much. */
-#define JOB_TURN_BYTES (512u << 10) /* A turn finishes no further job once it has handled so much. */
-#define JOB_MIN_BYTES  (2u << 10)   /* Each job counts as so much more. */
+#define JOB_TURN_BYTES \
+    (512u << 10) /* A job that handles several times this holds up the next for as many turns. */
+#define JOB_MIN_BYTES (2u << 10) /* Each job counts as so much more. */
 
 struct long_job;
 struct long_job_ops {

@@ -1,7 +1,6 @@
 /* encoding.c - turns the parts of a response into its messages; see encoding.h. */
 #include "broker/protocols/grpc/consume/encoding.h"
 
-#include "broker/protocols/grpc/core/delivery.h"
 #include "common/grpc/grpc_wire.h"
 #include "common/protocol/compress.h"
 
@@ -32,7 +31,7 @@ struct buf *encoding_write_messages(const struct str *parts, size_t count)
                                     .receipt_handle = {handle, handle_len},
                                     .body = is_inflated ? part[1] : stored.body,
                                     .inflate_rc = *inflate_rc,
-                                    .accepts_crc = head.accepts_crc};
+                                    .crc_form = head.crc_form};
         uint32_t at = out.b->len;
         ENSURE(bld_room(&out, GRPC_PREFIX_BYTES));
         delivery_write(&out, &stored, &delivery);

@@ -2,6 +2,7 @@
 #ifndef BROKER_GRPC_CONSUME_ENCODING_H
 #define BROKER_GRPC_CONSUME_ENCODING_H
 
+#include "broker/protocols/grpc/core/delivery.h"
 #include "common/protocol/pop.h"
 
 /* A message takes about so many bytes besides its body, its properties, and the names of its topic and broker. */
@@ -14,7 +15,8 @@ enum { PART_HEAD, PART_NAMESPACE, PART_TOPIC, PART_BROKER, PART_MESSAGES };
 struct encoding_head {
     struct pop_handle handle; /* It has what all receipt handles share, except for the broker's name. */
     size_t bytes;             /* It estimates the result. */
-    bool is_lite, accepts_crc;
+    bool is_lite;
+    enum crc_form crc_form;
     int inflate_rcs[POP_MESSAGES_MAX]; /* Each is 0 for a plain body, or else the result of body_inflate. */
 };
 

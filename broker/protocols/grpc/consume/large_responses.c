@@ -1,6 +1,8 @@
 /* large_responses.c - the job of one response; see large_responses.h. */
 #include "broker/protocols/grpc/consume/large_responses.h"
 
+#include <sys/param.h>
+
 #include "broker/pipeline/context/counters.h"
 #include "broker/protocols/grpc/consume/internal.h"
 #include "common/base/mem.h"
@@ -47,10 +49,11 @@ static size_t finish(struct long_job *job)
     struct response *r = (struct response *)job;
     (void)stream_advance(r->stream); /* Its call may have been cancelled meanwhile. */
     r->call->gateway->front->counters->cold_read_bytes -= r->result.memory->cap;
+    size_t bytes = MAX(stream_bytes(r->stream), JOB_TURN_BYTES);
     r->done(r->call, stream_end(r->stream));
     buf_unref(r->result.memory);
     free(r);
-    return JOB_TURN_BYTES;
+    return bytes;
 }
 
 void large_responses_add(struct call *call, const struct receipt *source, bool is_lite,

@@ -63,13 +63,15 @@ bool stream_write_timestamp(struct call *call)
 
 /* ---- messages ---- */
 
-/* Returns true if the SDK accepts a CRC-32 in hexadecimal, or checks no digest. Node's expects a decimal one, and so
- * gets an MD5, which costs more than the rest of a delivery. */
-static bool accepts_crc(const struct session *session)
+/* Node's SDK expects a decimal CRC-32. */
+static enum crc_form crc_form_of(const struct session *session)
 {
     int32_t sdk = session->language;
-    return sdk == LANG_JAVA || sdk == LANG_GO || sdk == LANG_CPP || sdk == LANG_DOTNET ||
-           sdk == LANG_PYTHON || sdk == LANG_RUST;
+    if (sdk == LANG_JAVA || sdk == LANG_GO)
+        return CRC_WITHOUT_ZEROS;
+    if (sdk == LANG_CPP)
+        return CRC_WITH_ZEROS;
+    return sdk == LANG_DOTNET || sdk == LANG_PYTHON || sdk == LANG_RUST ? CRC_HEXADECIMAL : CRC_UNUSABLE;
 }
 
 static uint64_t budget_bytes(const struct stream *s)
@@ -139,7 +141,7 @@ static void send_written(struct stream *s)
     parts[PART_BROKER] = s->common.handle.broker;
     s->head.handle = s->common.handle;
     s->head.is_lite = s->is_lite;
-    s->head.accepts_crc = accepts_crc(s->call->session);
+    s->head.crc_form = crc_form_of(s->call->session);
     s->head.bytes += s->written * (ENCODING_USUAL_BYTES + parts[PART_NAMESPACE].len + parts[PART_TOPIC].len +
                                    parts[PART_BROKER].len);
     /* The client cannot cancel in the middle of a turn, so only a memory limit ends the stream from here on. */
@@ -290,6 +292,11 @@ struct stream *stream_begin(struct call *call, const struct receipt *source, boo
 bool stream_advance(struct stream *s)
 {
     return add_items(s, JOB_STEP_BYTES);
+}
+
+size_t stream_bytes(const struct stream *s)
+{
+    return s->has_failed ? 0 : s->head.bytes;
 }
 
 bool stream_end(struct stream *s)

@@ -26,11 +26,13 @@ uint32_t stream_batch_size(const struct call *call, struct str topic);
 int stream_deliver(struct call *call, const struct receipt *source, bool lite,
                    const struct bridge_result *result) MUSTCHECK;
 
-/* These three do the same in steps. The messages are lent until stream_end. */
+/* These do the same in steps. The messages are lent until stream_end. */
 struct stream *stream_begin(struct call *call, const struct receipt *source, bool lite,
                             const struct bridge_result *result);
 /* Inflates about JOB_STEP_BYTES. Returns true if all is ready for stream_end. */
 bool stream_advance(struct stream *s);
+/* Returns about how many bytes stream_end will write. */
+size_t stream_bytes(const struct stream *s);
 /* Writes the response, and frees the stream. Returns false if the client gets no message. */
 bool stream_end(struct stream *s);
 

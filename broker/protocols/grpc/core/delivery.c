@@ -92,14 +92,16 @@ static void split_properties(struct writer *w)
     }
 }
 
-/* SDKs differ in whether they pad a CRC with zeros, so one that begins with a zero is not used. */
-static void put_digest(struct writer *w, struct str body, bool accepts_crc)
+static void put_digest(struct writer *w, struct str body, enum crc_form form)
 {
     char text[2 * MD5_BYTES];
-    uint32_t crc = accepts_crc && !w->stored->damaged ? crc32_zlib(body.p, body.len) : 0;
-    bool is_crc = crc >> 4 * (CRC_DIGITS - 1) != 0;
+    uint32_t len = sizeof text;
+    uint32_t crc = form != CRC_UNUSABLE && !w->stored->damaged ? crc32_zlib(body.p, body.len) : 0;
+    uint32_t digits = crc != 0 ? CRC_DIGITS - (uint32_t)__builtin_clz(crc) / 4 : 0;
+    bool is_crc = form == CRC_HEXADECIMAL ? digits == CRC_DIGITS : digits > 0;
     if (is_crc) {
-        hex_put(text, crc, CRC_DIGITS);
+        len = form == CRC_WITH_ZEROS ? CRC_DIGITS : digits;
+        hex_put(text, crc, len);
     } else {
         uint8_t hash[MD5_BYTES] = {0}; /* For a corrupt body the digest stays wrong, so that SDKs notice. */
         if (!w->stored->damaged)
@@ -109,7 +111,7 @@ static void put_digest(struct writer *w, struct str body, bool accepts_crc)
     }
     uint8_t *begin = wire_begin(&w->out, SYSTEM_BODY_DIGEST);
     wire_put_number(&w->out, 1, is_crc ? MQ__DIGEST_TYPE__CRC32 : MQ__DIGEST_TYPE__MD5);
-    wire_put_bytes(&w->out, 2, (struct str){text, is_crc ? CRC_DIGITS : sizeof text});
+    wire_put_bytes(&w->out, 2, (struct str){text, len});
     wire_end(&w->out, begin);
 }
 
@@ -183,7 +185,7 @@ static void put_system_properties(struct writer *w, const struct delivery *deliv
     }
     uint8_t *begin = wire_begin(out, MESSAGE_SYSTEM_PROPERTIES);
     put_text(w, SYSTEM_MESSAGE_ID, w->known.id);
-    put_digest(w, delivery->body, delivery->accepts_crc);
+    put_digest(w, delivery->body, delivery->crc_form);
     wire_put_number(out, SYSTEM_BODY_ENCODING,
                     delivery->inflate_rc == ERR_TOO_LARGE ? MQ__ENCODING__GZIP : MQ__ENCODING__IDENTITY);
     wire_put_number(out, SYSTEM_MESSAGE_TYPE, type_of(&w->known));
@@ -217,8 +219,7 @@ void delivery_write(struct bld *out, const struct stored *stored, const struct d
     if (delivery->inflate_rc != 0 && delivery->inflate_rc != ERR_TOO_LARGE)
         put_pair(&w, MESSAGE_USER_PROPERTIES, STR(DELIVERY_RAW_BODY), STR("true"));
     put_system_properties(&w, delivery);
-    wire_put_bytes(&w.out, MESSAGE_BODY, delivery->body);
-    wire_end(&w.out, begin);
+    wire_end_with_bytes(&w.out, begin, MESSAGE_BODY, delivery->body);
     ENSURE(!w.out.full);
     out->b->len -= (uint32_t)(w.out.end - w.out.p);
     arena_release(&w.arena);

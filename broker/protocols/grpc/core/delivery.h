@@ -13,12 +13,20 @@
 #define DELIVERY_RAW_BODY    "lmqRawBody"
 #define DELIVERY_ENCODED_MAX (1u << 30) /* A builder with this limit holds whatever a connection takes. */
 
+/* How a client writes the CRC-32 that it compares with a digest. An MD5 costs more than the rest of a delivery. */
+enum crc_form : uint8_t {
+    CRC_UNUSABLE,
+    CRC_HEXADECIMAL, /* It may or may not write leading zeros, so a CRC that has one is not used. */
+    CRC_WITH_ZEROS,
+    CRC_WITHOUT_ZEROS,
+};
+
 /* What a client gets besides the stored message. */
 struct delivery {
     struct str topic_namespace, topic, receipt_handle;
-    struct str body;  /* It is inflated if that was needed and possible. */
-    int inflate_rc;   /* It is 0, or the error of body_inflate. */
-    bool accepts_crc; /* The client accepts a CRC-32 of eight hexadecimal digits as the digest. */
+    struct str body; /* It is inflated if that was needed and possible. */
+    int inflate_rc;  /* It is 0, or the error of body_inflate. */
+    enum crc_form crc_form;
 };
 
 /* Appends a ReceiveMessageResponse with the message. Its delivery_attempt is reconsume_times + 1. Any thread. */

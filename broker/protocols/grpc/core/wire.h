@@ -153,18 +153,35 @@ static inline uint8_t *wire_begin(struct wr *w, uint32_t field)
     return w->p;
 }
 
-/* Writes the message's length before it. If that needs more than one byte, the message moves. */
-static inline void wire_end(struct wr *w, uint8_t *begin)
+/* Writes the message's length before it, of which `later_bytes` are yet to follow. If that needs more than one byte,
+ * the message moves. */
+static inline void wire_end_early(struct wr *w, uint8_t *begin, size_t later_bytes)
 {
-    size_t len = (size_t)(w->p - begin), more = (size_t)(63 - __builtin_clzll(len | 1)) / 7;
+    size_t len = (size_t)(w->p - begin), more = (size_t)(63 - __builtin_clzll((len + later_bytes) | 1)) / 7;
     w->full |= w->end - w->p < WIRE_VARINT_MAX_BYTES;
     if (w->full)
         return;
     if (more > 0)
         memmove(begin + more, begin, len);
     w->p = begin - 1;
-    wire_put_varint(w, len);
+    wire_put_varint(w, len + later_bytes);
     w->p += len;
+}
+
+static inline void wire_end(struct wr *w, uint8_t *begin)
+{
+    wire_end_early(w, begin, 0);
+}
+
+/* Ends a message with a field of bytes, which then need not move. */
+static inline void wire_end_with_bytes(struct wr *w, uint8_t *begin, uint32_t field, struct str bytes)
+{
+    if (bytes.len > 0) {
+        wire_put_varint(w, WIRE_BYTES(field));
+        wire_put_varint(w, bytes.len);
+    }
+    wire_end_early(w, begin, bytes.len);
+    wr_bytes(w, bytes.p, bytes.len);
 }
 
 static inline void wire_put_status(struct wr *w, uint32_t field, const Mq__Status *status)

@@ -260,6 +260,59 @@ START_TEST(test_an_idle_session_is_packed_and_works_on)
 }
 END_TEST
 
+START_TEST(test_a_session_that_is_soon_used_again_is_packed_later)
+{
+    threads = NULL;
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    start_call(client, "/stream", NULL, NULL);
+    RUN_UNTIL(client, service.calls == 1);
+    struct grpc_connection *connection = service.call->connection;
+    uint32_t first_ms = connection->pack_after_ms;
+    RUN_UNTIL(client, connection->arena.packed);
+    connection->pack_after_ms = first_ms;
+    connection->packed_ms = UINT64_MAX / 2;
+    grpc_call_send(service.call, "x", 1);
+    ck_assert_uint_eq(connection->pack_after_ms, 2 * (uint64_t)first_ms);
+    RUN_UNTIL(client, connection->arena.packed);
+    connection->packed_ms -= 1000;
+    grpc_call_send(service.call, "x", 1);
+    ck_assert_uint_eq(connection->pack_after_ms, first_ms);
+    close_client(client);
+}
+END_TEST
+
+/* The socket's queue refers to the response only if the client cannot keep a part of it back. */
+START_TEST(test_a_large_response_reaches_the_socket_in_parts)
+{
+    static uint8_t message[3 * GRPC_FLUSH_MAX_BYTES - GRPC_PREFIX_BYTES];
+    for (size_t i = 0; i < sizeof message; i++)
+        message[i] = (uint8_t)(i % 251);
+    threads = NULL;
+    start_with_limits((struct grpc_limits){0});
+    struct client *client = connect_client();
+    uint32_t stream = start_call(client, "/stream", NULL, NULL);
+    write_number(client, NGHTTP2_WINDOW_UPDATE, 0, _i == 1 ? 2 * GRPC_FLUSH_MAX_BYTES : 2 * sizeof message);
+    write_number(client, NGHTTP2_WINDOW_UPDATE, stream,
+                 _i == 2 ? 2 * GRPC_FLUSH_MAX_BYTES : 2 * sizeof message);
+    write_frame(client, NGHTTP2_PING, 0, 0, "12345678", 8);
+    RUN_UNTIL(client, client->ping_acks == 1);
+    struct grpc_call *call = service.call;
+    grpc_call_send(call, message, sizeof message);
+    grpc_call_finish(call, GRPC_OK, NULL);
+    ck_assert_uint_eq(grpc_call_backlog(call), 2 * (size_t)GRPC_FLUSH_MAX_BYTES);
+    ck_assert_int_eq(call->output.parts[call->output.first].b->refs > 1, _i == 0);
+    loop_turn(loop, 0);
+    ck_assert_uint_eq(grpc_call_backlog(call), GRPC_FLUSH_MAX_BYTES);
+    write_number(client, NGHTTP2_WINDOW_UPDATE, 0, sizeof message);
+    write_number(client, NGHTTP2_WINDOW_UPDATE, stream, sizeof message);
+    ck_assert_int_eq(await_status(client, stream), GRPC_OK);
+    ck_assert_uint_eq(data_len(client, stream), GRPC_PREFIX_BYTES + sizeof message);
+    ck_assert_mem_eq(response_of(client, stream)->data.b->data + GRPC_PREFIX_BYTES, message, sizeof message);
+    close_client(client);
+}
+END_TEST
+
 START_TEST(test_draining_finishes_open_calls_and_takes_no_new_ones)
 {
     start_with_limits((struct grpc_limits){0});
@@ -383,6 +436,8 @@ static void add_tests(TCase *tc)
     tcase_add_test(tc, test_a_burst_within_the_limit_counts_once);
     tcase_add_test(tc, test_a_client_is_dropped_when_it_stops_answering_pings);
     tcase_add_test(tc, test_an_idle_session_is_packed_and_works_on);
+    tcase_add_test(tc, test_a_session_that_is_soon_used_again_is_packed_later);
+    tcase_add_loop_test(tc, test_a_large_response_reaches_the_socket_in_parts, 0, 3);
     tcase_add_test(tc, test_draining_finishes_open_calls_and_takes_no_new_ones);
     tcase_add_test(tc, test_a_call_that_crosses_the_shutdown_notice_is_served);
     tcase_add_test(tc, test_draining_ends_without_the_clients_answer);

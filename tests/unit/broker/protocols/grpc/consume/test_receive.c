@@ -3,6 +3,7 @@
 #include "broker/protocols/grpc/consume/large_responses.h"
 #include "broker/protocols/grpc/consume/renewal.h"
 #include "broker/protocols/grpc/core/delivery.h"
+#include "common/runtime/job_queue.h"
 #include "tests/unit/broker/protocols/grpc/gateway_rig.h"
 
 #define PAUSE_MS 100
@@ -454,6 +455,23 @@ START_TEST(test_a_turn_writes_one_large_response_and_topics_take_turns)
 }
 END_TEST
 
+START_TEST(test_a_larger_response_holds_up_the_next_for_more_turns)
+{
+    struct grpc_call *first = receive(NULL), *second = receive(NULL);
+    struct message message = plain(4 * JOB_TURN_BYTES);
+    queued_for_threads = LARGE_RESPONSES_QUEUED_MAX;
+    answer_pop(next_pop(), &message, 1);
+    answer_pop(next_pop(), &message, 1);
+    queued_for_threads--;
+    skip_time(1);
+    rig_until(first->count > 0);
+    uint32_t turns = 0;
+    for (; second->count == 0 && turns < 100; turns++)
+        loop_turn(rig.f.loop, 0);
+    ck_assert_uint_eq(turns, 4);
+}
+END_TEST
+
 START_TEST(test_a_large_response_does_not_wait_for_ever_or_outlive_its_call)
 {
     struct grpc_call *call = begin_large("T", true);
@@ -489,14 +507,17 @@ START_TEST(test_the_digest_is_a_crc_only_where_the_sdk_writes_it_alike)
         const char *language, *body, *digest;
     } rows[] = {{"JAVA", "123456789", "CBF43926"},
                 {"PYTHON", "123456789", "CBF43926"},
-                {"JAVA", "33", "182BE0C5CDCD5072BB1864CDEE4D3D6E"}, /* Its CRC begins with a zero. */
+                {"JAVA", "33", "A6216D9"},
+                {"GO", "33", "A6216D9"},
+                {"CPP", "33", "0A6216D9"},
+                {"PYTHON", "33", "182BE0C5CDCD5072BB1864CDEE4D3D6E"},
                 {"HTTP", "123456789", "25F9E794323B453885F5181F1B624D0B"},
                 {"PHP", "123456789", "25F9E794323B453885F5181F1B624D0B"}};
     app.language = rows[_i].language;
     struct grpc_call *call = deliver("32", 9, {.body = str_of(rows[_i].body)});
     const Mq__Digest *digest = part(call, 1)->message->system_properties->body_digest;
     ck_assert_str_eq(digest->checksum, rows[_i].digest);
-    ck_assert_int_eq(digest->type, _i < 2 ? MQ__DIGEST_TYPE__CRC32 : MQ__DIGEST_TYPE__MD5);
+    ck_assert_int_eq(digest->type, _i < 5 ? MQ__DIGEST_TYPE__CRC32 : MQ__DIGEST_TYPE__MD5);
 }
 END_TEST
 
@@ -521,8 +542,9 @@ int main(void)
     tcase_add_test(tc, test_a_message_that_no_response_can_carry_becomes_a_dead_letter);
     tcase_add_loop_test(tc, test_a_response_without_memory_is_given_back_until_one_message_fails_twice, 0, 2);
     tcase_add_loop_test(tc, test_a_turn_writes_one_large_response_and_topics_take_turns, 0, 2);
+    tcase_add_test(tc, test_a_larger_response_holds_up_the_next_for_more_turns);
     tcase_add_loop_test(tc, test_a_large_response_does_not_wait_for_ever_or_outlive_its_call, 0, 3);
     tcase_add_test(tc, test_a_full_pop_is_delivered_whole_and_nothing_beyond_it);
-    tcase_add_loop_test(tc, test_the_digest_is_a_crc_only_where_the_sdk_writes_it_alike, 0, 5);
+    tcase_add_loop_test(tc, test_the_digest_is_a_crc_only_where_the_sdk_writes_it_alike, 0, 8);
     return run_suite(suite);
 }
