@@ -62,12 +62,12 @@ class Consumer:
         return max(after - before for before, after in itertools.pairwise(times))
 
 
-def produce(client: brokers.Client) -> None:
-    with contextlib.suppress(OSError):  # The group has ended.
-        for number in itertools.count():
-            with contextlib.suppress(brokers.Refused):
-                client.put(TOPIC, b"%d" % number)
-            time.sleep(PAUSE_S)
+def produce(host: str, port: int) -> None:
+    """It gives up on a slow send, because one that was forwarded to the lost leader is answered only after seconds."""
+    for number in itertools.count():
+        with contextlib.suppress(OSError, brokers.Refused), contextlib.closing(brokers.Client(port, PAUSE_S, host)) as client:
+            client.put(TOPIC, b"%d" % number)
+        time.sleep(PAUSE_S)
 
 
 def count_connections(host: str) -> int:
@@ -90,7 +90,7 @@ def measure(group: LedgerMQ, case: str, running: list[drivers.Driver]) -> dict[s
                 name = f"{driver.sdk}-{kind}-{number}"
                 client.call(PUT_GROUP, {}, json.dumps({"groupName": name}).encode())
                 consumers.setdefault(f"{driver.sdk} {kind}", []).append(Consumer(driver, kind, name, endpoints))
-    threading.Thread(target=produce, args=(client,), daemon=True).start()
+    threading.Thread(target=produce, args=(HOSTS[survivor], group.port(survivor)), daemon=True).start()
     require("messages flow", lambda: all(each.arrivals for some in consumers.values() for each in some))
     time.sleep(SETTLE_S)
     if (group.leader() == victim) != hits_leader:
