@@ -1,6 +1,7 @@
 """Counts with Callgrind the instructions that one broker's event loop spends on a message.
 
-The counts of sends repeat within 2 % on a busy machine. That of a pull varies threefold, and only its worst has a budget.
+On a busy machine the counts of single sends repeat within 2 %, and those of a batch or a receive may be 7 % higher.
+That of a pull varies threefold, and only its worst has a budget.
 The profiles stay in OUT/run-instructions, for callgrind_annotate.
 """
 import contextlib
@@ -146,21 +147,21 @@ def instructions(name: str, load: Callable[[int], None], stored: int, threads: i
 
 
 def section() -> None:
-    """Each budget is the last count with GCC 12 on x86-64, plus 3 %. A change that lowers a count lowers its budget."""
+    """Each budget is at most 3 % above a count with GCC 16 on x86-64. A change that lowers a count lowers its budget."""
     report.section("instructions on the event loop, one broker, 512 outstanding")
     if not shutil.which("valgrind"):
         report.miss("valgrind is not installed")
         return
     for name, title, load, stored, threads, budget in (
         ("send", "send of 128 B", send, WARM_UP, -1, 5980),
-        ("batch", "the same in a batch of 64", send_batches, WARM_UP, -1, 1600),
+        ("batch", "the same in a batch of 64", send_batches, WARM_UP, -1, 1670),
         ("json", "the same with Java's JSON header", send_as_java, WARM_UP, -1, 7400),
         ("grpc", "gRPC send of 1 KiB", grpc_send, WARM_UP, -1, 27900),
         ("pull", "pull of 128 B", pull, MESSAGES, -1, 3300),
-        ("receive", "gRPC receive of 1 KiB, with its ack", grpc_receive, MESSAGES, -1, 36900),
-        ("signed", "signed send of 1 KiB", send_signed, WARM_UP, -1, 32700),
-        ("signed-thread", "signed send, with a network thread", send_signed, WARM_UP, 1, 12800),
-        ("send-thread", "send of 128 B, with a network thread", send, WARM_UP, 1, 5200),
+        ("receive", "gRPC receive of 1 KiB, with its ack", grpc_receive, MESSAGES, -1, 35900),
+        ("signed", "signed send of 1 KiB", send_signed, WARM_UP, -1, 32200),
+        ("signed-thread", "signed send, with a network thread", send_signed, WARM_UP, 1, 12600),
+        ("send-thread", "send of 128 B, with a network thread", send, WARM_UP, 1, 5100),
         ("json-thread", "JSON header, with a network thread", send_as_java, WARM_UP, 1, 4900),
         ("grpc-thread", "gRPC send, with a network thread", grpc_send, WARM_UP, 1, 10900),
         ("receive-thread", "gRPC receive, with a network thread", grpc_receive, MESSAGES, 1, 14300),
