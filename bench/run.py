@@ -16,6 +16,7 @@ import distance
 import finding
 import failover
 import fairness
+import fairness_backlog
 import fairness_groups
 import grpc_rates
 import instructions
@@ -135,7 +136,7 @@ SECTIONS = {"disk": lambda: (report.section("raw disk, write + fdatasync"), rawd
             "consume": consume, "pop": pops.pop, "grpc": grpc_rates.grpc, "backlog": prices.backlog, "cold": reading.cold,
             "fanout": reading.fanout, "owed": owed.section, "relay": cures.relay, "find": finding.section,
             "redelivery": redelivery.section,
-            "fairness": lambda: fairness.section(fairness.PAIRS | fairness_groups.PAIRS),
+            "fairness": lambda: fairness.section(fairness.PAIRS | fairness_groups.PAIRS | fairness_backlog.PAIRS),
             "failover": failover.failover, "restarts": failover.restarts, "sdk-failover": sdk_failover.section,
             "idle": idle, "dev": dev_start.section, "limited": limited.section,
             "archive": archiving.archive, "sites": distance.sites}
