@@ -24,6 +24,7 @@
 #include "broker/pipeline/request/gate.h"
 #include "broker/state/archive/source.h"
 #include "broker/state/base/hash.h"
+#include "broker/state/index/rows_ahead.h"
 #include "broker/state/static/static.h"
 #include "broker/state/tables/drains.h"
 #include "common/base/clock.h"
@@ -33,7 +34,8 @@
 #include "common/protocol/topic_config.h"
 #include "dledger/core/epoch.h"
 
-#define NO_QUEUE UINT32_MAX /* No new message wakes a pull that is held on this queue. */
+#define NO_QUEUE    UINT32_MAX /* No new message wakes a pull that is held on this queue. */
+#define PULLS_AHEAD 2U /* The index is loaded for so many further pulls of a consumer that is behind. */
 
 static void run(struct pull *p);
 
@@ -328,6 +330,9 @@ static void give(struct pull *p, const struct crop *crop)
     metric_add(&p->f->counters->pull_bytes, crop->body->len);
     flows_on_get(p->pulling->flows, p->topic_uid, p->group, (struct amount){crop->count, crop->body->len, 1});
     pulls_on_answer(p->pulling->pulls, queue_of(p), crop->next);
+    /* Otherwise each pull of a backlog would wait for an index block, and end with it. */
+    if (crop->next < p->bounds.max)
+        state_load_rows_ahead(p->f->state, p->topic, p->queue_id, crop->next, PULLS_AHEAD * crop->count);
     answer(p, PULL_FOUND, "FOUND", crop->next, p->bounds, buf_ref(crop->body));
 }
 

@@ -5,10 +5,15 @@
  * ones read it too; the cache keeps one.
  */
 #include <stdatomic.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 #include "broker/state/index/archived.h"
+#include "broker/state/index/rows_ahead.h"
 #include "broker/state/internal.h"
+
+#define AHEAD_BLOCKS_MAX 4U              /* One call of state_load_rows_ahead looks at so many blocks. */
+#define AHEAD_LOADS_MAX  (LOADS_MAX / 4) /* The other loads are kept for those who wait. */
 
 /* One flush, one piece of deleted topics and LOADS_MAX loads are far fewer than a worker's queue holds. */
 _Static_assert(LOADS_MAX + 2 < WORKER_QUEUE_MAX, "the worker takes all our jobs");
@@ -19,6 +24,7 @@ struct load {
     atomic_bool abandoned;
     struct checkpoint *checkpoint;
     struct load_order order;
+    uint32_t first_number;  /* The load begins with this block. Unlike name.number, it never changes. */
     struct block_name name; /* of the block that was read last ... */
     uint32_t slot;
     struct buf *data; /* ... and its bytes; NULL: none is for the cache */
@@ -88,6 +94,7 @@ int load_blocks(struct state *s, const struct topic_rec *t, uint32_t queue_id, c
     l->checkpoint = s->checkpoint;
     l->order = *order;
     l->name = (struct block_name){t->t.uid, queue_id, block_number(block_first(q, order->block))};
+    l->first_number = l->name.number;
     for (uint32_t i = 0; i < order->count; i++)
         l->slots[i] = directory_at(q->blocks, order->block - i)->slot;
     DL_APPEND(s->loads, l);
@@ -111,6 +118,42 @@ int state_load_rows(struct state *s, struct str topic, uint32_t queue_id, uint64
     bool here = block_rows(s, q, block, &rows, &count) == 0;
     struct load_order order = {.block = block, .count = here ? 0 : 1, .done = done, .arg = arg};
     return load_blocks(s, t, queue_id, &order);
+}
+
+static bool is_loading(const struct state *s, struct block_name name)
+{
+    for (const struct load *l = s->loads; l; l = l->next)
+        if (l->name.topic_uid == name.topic_uid && l->name.queue_id == name.queue_id &&
+            l->first_number == name.number)
+            return true;
+    return false;
+}
+
+static void ignore_result(void *, int)
+{
+}
+
+void state_load_rows_ahead(struct state *s, struct str topic, uint32_t queue_id, uint64_t from,
+                           uint32_t count)
+{
+    struct topic_rec *t;
+    const struct queue *q = queue_find(s, topic, queue_id, &t);
+    if (!q || count == 0 || from >= q->max || from < queue_min(q, s->log_begin) ||
+        state_is_archived(s, topic, queue_id, from))
+        return;
+    uint32_t first = (uint32_t)((from - q->first) / ROWS_PER_BLOCK);
+    uint32_t last = (uint32_t)((MIN(from + count, q->max) - 1 - q->first) / ROWS_PER_BLOCK);
+    last = MIN(last, first + AHEAD_BLOCKS_MAX - 1);
+    for (uint32_t block = first; block <= last && s->load_count < AHEAD_LOADS_MAX; block++) {
+        const uint8_t *rows;
+        uint32_t row_count;
+        if (block_rows(s, q, block, &rows, &row_count) != ERR_AGAIN ||
+            is_loading(s, (struct block_name){t->t.uid, queue_id, block_number(block_first(q, block))}))
+            continue;
+        if (load_blocks(s, t, queue_id,
+                        &(struct load_order){.block = block, .count = 1, .done = ignore_result}))
+            return;
+    }
 }
 
 void loads_abandon(struct state *s)
