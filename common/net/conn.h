@@ -96,8 +96,6 @@ int listener_adopt(struct loop *loop, int fd, uint16_t port, const struct conn_o
                    struct err *err) MUSTCHECK;
 uint16_t listener_port(const struct listener *l);
 uint32_t listener_conns(const struct listener *l); /* how many are open now */
-/* Calls `fn` with the address of each peer that is connected now. For a balancer, that is its own address. */
-void listener_each_peer(const struct listener *l, void (*fn)(void *arg, const union addr *peer), void *arg);
 /* Give up the port for good, and go on serving the connections that are open. */
 void listener_stop_accepting(struct listener *l);
 /* Close all its connections, and wait until network threads have closed their sockets. The on_close calls follow. */

@@ -218,13 +218,6 @@ void listener_disconnect(struct listener *l)
         net_threads_base(l->limits.threads)->sync(l->limits.threads);
 }
 
-void listener_each_peer(const struct listener *l, void (*fn)(void *arg, const union addr *peer), void *arg)
-{
-    for (uint32_t slot = 0; slot < l->net->slot_cap; slot++)
-        if (l->net->slots[slot] && l->net->slots[slot]->listener == l)
-            fn(arg, &l->net->slots[slot]->socket_peer);
-}
-
 void listener_pause(struct listener *l)
 {
     l->paused = true;
