@@ -111,9 +111,11 @@ static void on_route(struct call *call, const struct route *route, Mq__Status *f
         for (uint32_t id = 0; id < count_assignments(group, by_queue); id++)
             response.assignments[response.n_assignments++] =
                 new_assignment(call, group, by_queue ? (int32_t)id : -1);
-    Mq__Broker *spare = spare_broker(call, route, names->group);
+    /* An orderly group's SDK waits for each ack before it goes on with a batch, however long that takes. With a spare,
+     * it would finish newer messages of those keys meanwhile, and handle the batch's outdated copies after them. */
+    Mq__Broker *spare = by_queue ? NULL : spare_broker(call, route, names->group);
     if (spare) {
-        Mq__Assignment *assignment = new_assignment(call, &route->groups[0], by_queue ? 0 : -1);
+        Mq__Assignment *assignment = new_assignment(call, &route->groups[0], -1);
         assignment->message_queue->broker = spare;
         response.assignments[response.n_assignments++] = assignment;
     }

@@ -360,15 +360,23 @@ END_TEST
 
 START_TEST(test_a_spare_assignment_is_for_java_and_not_for_lite_topics)
 {
-    put_group("'consumeMessageOrderly':true");
-    ck_assert_str_eq(usual_spare(2), "IPv4 10.0.0.2:8081 a/0:rw");
+    ck_assert_str_eq(usual_spare(1), "IPv4 10.0.0.2:8081 a/-1:rw");
     struct sdk java = app;
     app = new_sdk("go@1", APP_IP);
     app.language = "GO";
-    ck_assert_str_eq(usual_spare(2), "none");
+    ck_assert_str_eq(usual_spare(1), "none");
     app = java;
     put_group(LITE_GROUP);
     ck_assert_str_eq(usual_spare(1), "none");
+}
+END_TEST
+
+START_TEST(test_an_orderly_group_has_no_spare_assignment)
+{
+    put_group("'consumeMessageOrderly':false");
+    ck_assert_str_ne(usual_spare(1), "none");
+    put_group("'consumeMessageOrderly':true");
+    ck_assert_str_eq(usual_spare(2), "none");
 }
 END_TEST
 
@@ -406,6 +414,7 @@ int main(void)
     tcase_add_test(tc, test_an_assignment_needs_valid_names_and_a_readable_queue);
     tcase_add_test(tc, test_a_spare_assignment_names_the_other_replicas_of_a_topics_only_group);
     tcase_add_test(tc, test_a_spare_assignment_is_for_java_and_not_for_lite_topics);
+    tcase_add_test(tc, test_an_orderly_group_has_no_spare_assignment);
     tcase_add_test(tc, test_a_consumer_has_no_spare_assignment_after_five_minutes_without_a_message);
     return run_suite(suite);
 }
