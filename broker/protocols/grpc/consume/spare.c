@@ -10,6 +10,9 @@ static bool is_entitled(struct call *call, struct str group_name)
     const struct front *front = call->gateway->front;
     if (front->stopped || call->session->ended || call->session->language != LANG_JAVA)
         return false;
+    /* That release never consumes what a withdrawn assignment has received, and those leases would be renewed. */
+    if (strcmp(call->session->version, "5.0.0") == 0)
+        return false;
     return !consumer_is_lite(call, group_name) &&
            loop_now_ms(front->loop) < consumer_of(call->session)->active_ms + SPARE_IDLE_MS;
 }

@@ -380,6 +380,17 @@ START_TEST(test_an_orderly_group_has_no_spare_assignment)
 }
 END_TEST
 
+START_TEST(test_a_spare_assignment_needs_a_java_sdk_after_5_0_0)
+{
+    app = new_sdk("old@1", APP_IP);
+    app.version = "5.0.0";
+    ck_assert_str_eq(usual_spare(1), "none");
+    app = new_sdk("new@1", APP_IP);
+    app.version = "5.0.1";
+    ck_assert_str_ne(usual_spare(1), "none");
+}
+END_TEST
+
 START_TEST(test_a_consumer_has_no_spare_assignment_after_five_minutes_without_a_message)
 {
     rig.settings.channel_expired_ms = 3600000;
@@ -415,6 +426,7 @@ int main(void)
     tcase_add_test(tc, test_a_spare_assignment_names_the_other_replicas_of_a_topics_only_group);
     tcase_add_test(tc, test_a_spare_assignment_is_for_java_and_not_for_lite_topics);
     tcase_add_test(tc, test_an_orderly_group_has_no_spare_assignment);
+    tcase_add_test(tc, test_a_spare_assignment_needs_a_java_sdk_after_5_0_0);
     tcase_add_test(tc, test_a_consumer_has_no_spare_assignment_after_five_minutes_without_a_message);
     return run_suite(suite);
 }
