@@ -406,7 +406,10 @@ static void change_invisible(struct pops *pops, struct request *req, const struc
     if (lease->holder == 0) { /* An earlier leader has delivered it. */
         char client[CLIENT_ID_MAX + 1];
         clients_name(f->clients, change->request, client);
-        state_lease_note_holder(queue.leases, lease->offset, pop_progress_holder_id(client));
+        /* A connection without a heartbeat has only an address, which names no member. */
+        const struct client_group *members = clients_group(f->clients, CLIENT_CONSUMER, message->group);
+        if (members && clients_member(members, str_of(client)))
+            state_lease_note_holder(queue.leases, lease->offset, pop_progress_holder_id(client));
     }
     if (request->keeps_handle) {
         change->renews_in = dispatcher_get(pops, message->group, queue.topic);

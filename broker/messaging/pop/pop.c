@@ -364,6 +364,9 @@ static struct pop *pop_new(struct pops *pops, const struct request *req, const s
     follow_topic_order(pop);
     if (request->kind == POP_TAKE) {
         struct str client_id = client_of(pop->request, request);
+        /* Its connection may have had no heartbeat, and reports would then name only an address. */
+        if (request->client_id.len > 0 && !pop->request->client_id)
+            pop->request->client_id = mem_copy(client_id.p, client_id.len);
         pop->filter_id = group_filters_note(d->filters, filter, request->expression, client_id, false);
         hold_note_member(pops->hold, &pop->held,
                          (struct hold_member){d->group, client_id, pending_client(pop->request)});

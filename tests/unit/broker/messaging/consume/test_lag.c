@@ -221,6 +221,22 @@ START_TEST(an_unfinished_message_keeps_the_date_of_its_first_delivery)
 }
 END_TEST
 
+/* The pop comes through a second connection of "spare", which has had no heartbeat. */
+START_TEST(a_stuck_message_names_the_client_of_its_pop)
+{
+    succeeds(call(POP_MESSAGE, QUEUE, "queueId", "0", "maxMsgNums", "1", "invisibleTime", "600000",
+                  "clientId", "spare"));
+    heartbeat("other", "g", POPS, "T", "*");
+    for (int minute = 0; minute < 2; minute++) {
+        skip_ms(61 * SECOND_MS);
+        heartbeat("other", "g", POPS, "T", "*");
+    }
+    struct lag got = lag();
+    ck_assert(lag_is_stuck(rig.m.group_progress->f, &got));
+    ck_assert_pstr_eq(got.client, "spare");
+}
+END_TEST
+
 START_TEST(a_message_that_waits_behind_earlier_ones_of_its_consumer_is_not_stuck)
 {
     heartbeat("c", "g", POPS, "T", "*");
@@ -419,6 +435,7 @@ int main(void)
     tcase_add_test(tc, stuck_queues_of_all_groups_and_topics_are_counted);
     tcase_add_test(tc, a_pull_group_lags_in_the_retired_queues_that_it_has_begun);
     tcase_add_loop_test(tc, a_pop_group_lags_in_all_retired_queues, 0, 2);
+    tcase_add_test(tc, a_stuck_message_names_the_client_of_its_pop);
     tcase_add_test(tc, leases_of_deleted_messages_keep_a_retired_queue_in_view);
     return run_suite(suite);
 }
