@@ -153,9 +153,10 @@ static int add_queues(const struct row_by_row *r, const struct json_doc *stats, 
     for (const struct json *row = site_first(stats, "offsetTable"); row && rc == 0; row = row->next) {
         if (!lags_queue_of(row, &q))
             continue;
-        struct change c = {CHANGE_QUEUE,
-                           .queue = {(uint64_t)q.id, number_in(row, "minOffset"), number_in(row, "maxOffset"),
-                                     number_in(row, "lastUpdateTimestamp")}};
+        struct change c = {CHANGE_QUEUE, .queue = {.id = (uint64_t)q.id,
+                                                   .min = number_in(row, "minOffset"),
+                                                   .max = number_in(row, "maxOffset"),
+                                                   .newest_ms = number_in(row, "lastUpdateTimestamp")}};
         rc = add(r, &c, err);
     }
     return rc;
