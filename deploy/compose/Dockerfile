@@ -25,10 +25,13 @@ RUN [ -n "$COMMIT" ] || unset COMMIT; bin=build/release/bin; \
         LDFLAGS=-Wl,--gc-sections,-z,pack-relative-relocs \
         --eval='$(patsubst %,build/release/obj/%/%.o,admin console tools/mqrecover tools/mqadmin tools/mqmigrate \
             common/audit common/config common/files common/model common/objects common/status common/text \
-            client/consumer client/route client/telemetry dledger/snapshot broker/storage/snapshot \
+            client/consumer client/route client/telemetry dledger/snapshot broker/storage \
             broker/cluster/catalogue broker/cluster/registration broker/cluster/routing broker/process/startup \
-            broker/cluster/address broker/cluster/sites broker/state/catalogue broker/state/migration broker/storage/repair \
-            broker/messaging/migration broker/storage/archive dledger/archive common/http nameserver routes \
+            broker/cluster/address broker/cluster/sites broker/state/catalogue broker/state/migration \
+            broker/state/archive broker/state/carry broker/state/checkpoint broker/state/readers broker/state/retention \
+            broker/pipeline/config broker/pipeline/creation broker/pipeline/dev broker/protocols/remoting/sites \
+            broker/messaging/migration broker/messaging/redelivery broker/messaging/scaling \
+            dledger/archive common/http nameserver routes \
             broker/protocols/monitor broker/protocols/remoting/admin): EXTRA_CFLAGS := -Oz' \
         $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
         $bin/mqrecover $bin/mqmigrate $bin/order_payment $bin/till
