@@ -47,7 +47,7 @@ SHORT = make_rules.Limits(behind_entries=20, leader_changes=1, lag_time_s=2, lag
                           moment="4s", lately="4s", flapping="6s", growth="4s", day="6s")
 PACE_S, PATIENCE_S = 0.2, guard(120)
 PUT_GROUP, UPDATE_CONFIG, SEND_BACK, UPDATE_QUOTA = 200, 25, 36, 30070
-GRPC_PORT, COMPRESSED = 21105, 1
+GRPC_PORT, COMPRESSED, PREPARED = 21105, 1, 4
 
 
 def nothing():
@@ -460,6 +460,31 @@ def bodies_cannot_be_inflated(prom, stage):
     prom.quiet("DeliveriesFail", broker=stage.name)
 
 
+def work_waits_for_an_operator(prom, stage):
+    replica = stage.wait()
+    client = replica.client()
+
+    def admin(*words):
+        subprocess.run([MQADMIN, *words, "-n", f"127.0.0.1:{replica.port}"], check=True, stdout=subprocess.DEVNULL)
+
+    def send(system_flag=0, properties=""):
+        fields = {"a": "shop", "b": "Pay", "c": "TBW102", "d": 1, "e": 0, "f": system_flag, "g": 1, "h": 0, "i": properties}
+        return client.call(SEND, fields, b"x")[0]["msgId"]
+
+    prom.quiet("DeadLettersWait", consumer_group="failing")
+    client.call(SEND_BACK, {"group": "failing", "offset": int(send()[16:], 16), "delayLevel": -1, "originTopic": "Pay"})
+    prom.fire("DeadLettersWait", consumer_group="failing")
+    admin("dlq", "discard", "failing", "--all")
+    prom.quiet("DeadLettersWait", consumer_group="failing")
+
+    prom.quiet("TransactionsGivenUp", broker=stage.name)
+    client.call(HEARTBEAT, body=json.dumps({"clientID": "p", "producerDataSet": [{"groupName": "shop"}]}).encode())
+    half = send(PREPARED, "UNIQ_KEY\1HALF\2TRAN_MSG\1true\2PGROUP\1shop\2")
+    prom.fire("TransactionsGivenUp", broker=stage.name)
+    admin("tx", "rollback", half)
+    prom.quiet("TransactionsGivenUp", broker=stage.name)
+
+
 def members_disagree(prom, stage):
     leader = stage.wait()
     producer = leader.client()
@@ -581,6 +606,8 @@ def alerts_and_boards(root):
               groups_drift_apart: ClusterStage(root, 14, "member", peer_port=32440),
               members_disagree: Stage(root, 16, "split", peer_port=32470),
               a_spool_waits: Stage(root, 17, "awaited", peer_port=32480),
+              work_waits_for_an_operator: Stage(root, 19, "unattended", peer_port=32500, transactionTimeOut=100,
+                                                transactionCheckInterval=100, transactionCheckMax=1),
               disk_stalls: Stage(root, 3, "stalling"),
               certificate_ages: Stage(root, 5, "certified", **{"tls.server.certPath": files.cert, "tls.server.keyPath": files.key}),
               doors_stand_open: Stage(root, 6, "open", listenHost="0.0.0.0", dLegerPeers="n0-127.0.0.1:32390"),
