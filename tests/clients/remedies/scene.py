@@ -7,6 +7,7 @@ from kinds import FILTER, clusters
 
 until = clusters.until
 PROPERTIES = {"currency": "EUR"}
+UNCOMMITTED = ("delivered", "waiting")
 
 
 def equal(got, wanted, what):
@@ -108,8 +109,14 @@ class Scene:
         return states.get(self.group.name), states.get(self.neighbour.name)
 
     def check_verdicts(self, state, *bodies):
-        """A verdict must be true at once, so this does not wait. The neighbour has finished every message."""
+        """The neighbour has finished every message. A commit counts for the lag before it is in the log, and for a verdict
+        only afterwards, so this waits for that and for nothing else."""
         for body in bodies:
+            def awaits_commit(body=body):
+                own, neighbours = self.verdicts(body)
+                return neighbours in UNCOMMITTED or (own in UNCOMMITTED and state in ("finished", "filtered"))
+
+            eventually(awaits_commit, False, f"whether a commit of {body} is on its way")
             equal(self.verdicts(body), (state, "finished"), f"the verdicts on {body}")
 
     def await_finished(self, *bodies):
