@@ -20,21 +20,24 @@ ARG COMMIT=""
 # The linker drops the functions and tables that a program does not use, and packs its relocations.
 # Stacks can be walked by their frame pointers, so there are no unwind tables.
 # The console, the operators' tools and the code that lies off the servers' way of a message are compiled for size.
-RUN [ -n "$COMMIT" ] || unset COMMIT; bin=build/release/bin; \
-    make CFLAGS='-O2 -ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables -falign-functions=1' \
-        LDFLAGS=-Wl,--gc-sections,-z,pack-relative-relocs \
-        --eval='$(patsubst %,build/release/obj/%/%.o,admin console tools/mqrecover tools/mqadmin tools/mqmigrate \
+RUN [ -n "$COMMIT" ] || unset COMMIT; bin=build/release/bin small=build/small/bin; \
+    cflags='-ffunction-sections -fdata-sections -fno-asynchronous-unwind-tables -falign-functions=1'; \
+    ldflags=-Wl,--gc-sections,-z,pack-relative-relocs; \
+    make CFLAGS="-O2 $cflags" LDFLAGS=$ldflags \
+        --eval='$(patsubst %,build/release/obj/%/%.o, \
             common/audit common/config common/files common/model common/objects common/status common/text \
             client/consumer client/route client/telemetry dledger/snapshot broker/storage \
-            broker/cluster/catalogue broker/cluster/registration broker/cluster/routing broker/process/startup \
+            broker/cluster/catalogue broker/cluster/registration broker/cluster/routing broker/process \
             broker/cluster/address broker/cluster/sites broker/state/catalogue broker/state/migration \
             broker/state/archive broker/state/carry broker/state/checkpoint broker/state/readers broker/state/retention \
             broker/pipeline/config broker/pipeline/creation broker/pipeline/dev broker/protocols/remoting/sites \
             broker/messaging/migration broker/messaging/redelivery broker/messaging/scaling \
             dledger/archive common/http nameserver routes \
             broker/protocols/monitor broker/protocols/remoting/admin): EXTRA_CFLAGS := -Oz' \
-        $bin/mqnamesrv $bin/mqbroker $bin/mqconsole $bin/mqspool $bin/mqadmin $bin/mqperf $bin/logdump \
-        $bin/mqrecover $bin/mqmigrate $bin/order_payment $bin/till
+        $bin/mqnamesrv $bin/mqbroker $bin/mqspool $bin/mqperf $bin/order_payment $bin/till && \
+    make B=build/small CFLAGS="-Oz $cflags" LDFLAGS=$ldflags \
+        $small/mqconsole $small/mqadmin $small/logdump $small/mqrecover $small/mqmigrate && \
+    cp $small/* $bin
 RUN cd build/release/bin && \
     /build/deploy/dist/image-root.sh /image mq* logdump && \
     /build/deploy/dist/image-root.sh --rocketmq /rocketmq mq* logdump && \
