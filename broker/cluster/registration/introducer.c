@@ -257,6 +257,7 @@ static bool introduce(struct introducer *in, struct str group, const struct topi
             continue;
         if (*room == 0 || gather_commit(in->gather, group, topic, id, 0, on_committed, in) != 0)
             return false;
+        gather_note_start(in->gather, group, topic, id);
         in->writes++;
         --*room;
     }

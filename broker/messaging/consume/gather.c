@@ -196,6 +196,7 @@ static struct batch *take_rows(struct gather *g, Ledgermq__Command__OffsetCommit
         c->start = row->start;
         c->is_of_tool = row->is_of_tool;
         row->is_of_tool = false;
+        row->start = 0;
     }
     return batch;
 }
@@ -279,6 +280,13 @@ static struct row *find_unstored(const struct gather *g, struct str group, struc
         return NULL;
     struct row *row = row_find(g, key, make_key(key, group, t->uid, queue_id));
     return row && row->reset >= last_reset(g, group, topic, queue_id) ? row : NULL;
+}
+
+void gather_note_start(struct gather *g, struct str group, struct str topic, uint32_t queue_id)
+{
+    struct row *row = find_unstored(g, group, topic, queue_id);
+    if (row && row->is_next && state_level(g->f->state) >= LEVEL_OWED)
+        row->start = row->offset + 1;
 }
 
 void gather_note_tool(struct gather *g, struct str group, struct str topic, uint32_t queue_id)

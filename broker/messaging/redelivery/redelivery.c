@@ -169,8 +169,9 @@ void redelivery_start_lag(const struct front *f, struct gather *gather, struct s
 {
     uint64_t min, max, offset;
     if (gather_offset(gather, group, retry_topic, 0, &offset) != 0 &&
-        state_queue_bounds(f->state, retry_topic, 0, &min, &max) == 0)
-        (void)gather_commit(gather, group, retry_topic, 0, min, NULL, NULL);
+        state_queue_bounds(f->state, retry_topic, 0, &min, &max) == 0 &&
+        gather_commit(gather, group, retry_topic, 0, min, NULL, NULL) == 0)
+        gather_note_start(gather, group, retry_topic, 0);
 }
 
 /* ---- the end ---- */

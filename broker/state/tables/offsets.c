@@ -376,6 +376,14 @@ static bool is_behind_pop(const struct state *s, const struct cursors *c, uint32
     return mode && mode->pop;
 }
 
+/* A commit that only places a group must not undo what a pop has begun or acknowledged meanwhile. */
+static bool is_late_start(const struct cursors *c, const Ledgermq__Command__OffsetCommit *commit)
+{
+    const struct progress_row *row =
+        commit->start == commit->offset + 1 ? cursor_find(c, commit->queue_id) : NULL;
+    return row && commit->offset <= row->offset;
+}
+
 /* A group's first commit says where it began, if the leader knows that. A later queue begins at 0. */
 static void put_start(struct state *s, struct topic_rec *t, const struct cursors *c,
                       const Ledgermq__Command__OffsetCommit *commit)
@@ -416,7 +424,7 @@ static bool commit_one(struct state *s, const Ledgermq__Command__OffsetCommit *c
     const struct reset_mark *mark = mark_find(c, commit->queue_id);
     /* A commit that names a mark where there is no offset is older than the reset that has removed both. */
     bool is_stale = mark ? mark->entry != commit->reset : commit->reset && !cursor_find(c, commit->queue_id);
-    if (is_stale || is_behind_pop(s, c, commit->queue_id, commit->offset))
+    if (is_stale || is_late_start(c, commit) || is_behind_pop(s, c, commit->queue_id, commit->offset))
         return true;
     struct progress_row *row = commit->passed_earlier_pieces ? cursor_find(c, commit->queue_id) : NULL;
     if (!commit->passed_earlier_pieces) {

@@ -16,7 +16,7 @@ from brokers import HEARTBEAT, OFFSET_PUT, STEADY, Replica, code_of, messages, r
 from mqadmin import admin, value
 
 SEND_BATCH, FORBID, POP, REDELIVER, LETTERS_DISCARD = 320, 353, 200050, 30160, 30163
-INVALID_PARAMETER = 29
+OFFSET_GET, ACK, INVALID_PARAMETER = 14, 200051, 29
 HOUR_MS = 3600000
 
 
@@ -96,6 +96,22 @@ def test_a_pop_group_gets_its_letters_back(root):
     copy = value("queryMsgById", "-i", sent[1]["offsetMsgId"])[0]
     assert (copy["properties"]["UNIQ_KEY"], copy["reconsumeTimes"]) == ("ID1", 0), copy
     assert {"RETRY_TOPIC": "T", "TAGS": "b", "colour": "red"}.items() <= copy["properties"].items(), copy
+
+
+def test_acknowledged_letters_do_not_come_again(root):
+    """The resend gives the group a first offset in its retry topic, which reaches the log after the ack."""
+    replica, client = start(root, offsetsGatherMs=1000)
+    make_letters(client, "g", 1)
+    commits = replica.metrics()["ledgermq_offsets_committed_total"]
+    admin("dlq", "resend", "g", "--all")
+    fields, data = client.call(POP, {"consumerGroup": "g", "topic": "T", "queueId": -1, "maxMsgNums": 32,
+                                     "invisibleTime": HOUR_MS, "pollTime": 5000, "initMode": 0})
+    [letter] = messages(data)
+    place = {"queueId": struct.unpack_from(">I", data, 12)[0], "offset": letter["offset"]}
+    handle = f"{place['offset']} {fields['popTime']} {HOUR_MS} 0 0 broker-s {place['queueId']} {place['offset']}"
+    client.call(ACK, {"consumerGroup": "g", "topic": "T", "extraInfo": handle} | place)
+    until(lambda: replica.metrics()["ledgermq_offsets_committed_total"] > commits, "the first offset is applied")
+    assert client.call(OFFSET_GET, {"consumerGroup": "g", "topic": "%RETRY%g", "queueId": 0})[0]["offset"] == "1"
 
 
 def test_a_letter_is_resent_once(root):
