@@ -67,8 +67,10 @@ static void keep(struct inflater *inflater, const struct message *m, size_t max_
                          .plain = plain ? buf_ref(plain) : NULL,
                          .bytes = sizeof *r + m->body.len + (plain ? plain->cap : 0)};
     copy_to((uint8_t *)r->compressed, m->body);
+    /* NOLINTBEGIN(clang-analyzer-unix.Malloc): drop takes a result off the list. */
     while (inflater->results && inflater->bytes + r->bytes > inflater->max_bytes)
         drop(inflater, TAILQ_FIRST(&inflater->by_use));
+    /* NOLINTEND(clang-analyzer-unix.Malloc) */
     HASH_ADD_KEYPTR_BYHASHVALUE(hh, inflater->results, r->compressed, m->body.len, hash, r);
     TAILQ_INSERT_TAIL(&inflater->by_use, r, by_use);
     inflater->bytes += r->bytes;

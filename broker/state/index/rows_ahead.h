@@ -1,4 +1,4 @@
-/* rows_ahead.h - loads index blocks before a consumer with a backlog asks for them. load.c has the code. Loop thread. */
+/* rows_ahead.h - loads index blocks before a consumer with a backlog asks for them; see load.c. Loop thread. */
 #ifndef BROKER_STATE_INDEX_ROWS_AHEAD_H
 #define BROKER_STATE_INDEX_ROWS_AHEAD_H
 

@@ -281,6 +281,7 @@ int master_find_first_messages(struct master *m, struct source_queue *queues, ui
 static void append(struct queue_list *list, struct source_queue queue)
 {
     list->at = mem_grow(list->at, list->count, &list->capacity, sizeof *list->at);
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): mem_grow has made room. */
     list->at[list->count++] = queue;
 }
 
