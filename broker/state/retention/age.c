@@ -91,7 +91,10 @@ dl_pos_t state_last_messages(const struct state *s)
 uint64_t state_earliest_ms(const struct state *s)
 {
     struct due mark;
-    return timeline_first(&s->age.marks, &mark, 1) == 1 ? mark.position : 0;
+    if (timeline_first(&s->age.marks, &mark, 1) == 0)
+        return 0;
+    /* The newest mark stays when its place is deleted. Messages may then be gone up to the time of the next one. */
+    return mark.position + (mark.due_ms < s->kept_from ? MARK_MS : 0);
 }
 
 /* ---- the table ---- */

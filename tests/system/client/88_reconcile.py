@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 
 LIB = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib")
 sys.path.insert(0, LIB)
@@ -320,6 +321,9 @@ def forgotten_is_not_lost(root):
         for _ in range(80):
             c.send("T", b"x" * 100000)
     until(lambda: broker.status()["beginPosition"] > 2000000, "the log has forgotten its beginning")
+    deleted_ms = time.time() * 1000
+    info = json.loads(broker.client().call(brokers.RUNTIME_INFO)[1])["table"]
+    assert int(info["earliestMessageTimeStamp"]) >= int(deleted_ms), "the log claims a time that it has forgotten"
     audit("T", DIFFERENT, forgotten=0)
 
 

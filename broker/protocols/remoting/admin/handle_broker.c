@@ -286,8 +286,9 @@ void handle_runtime_info(struct request *req)
         kv_catalogue(&w, handlers);
     if ((wants_vitals || wants_others) && gate_role(f->gate)->serving)
         jw_put_u64_text(&w, "givenUpTransactions", given_up_count(f->state));
-    uint64_t earliest_ms = state_earliest_ms(f->state);
-    jw_put_u64_text(&w, "earliestMessageTimeStamp", earliest_ms ? earliest_ms : clock_wall_ms());
+    uint64_t earliest_ms = state_earliest_ms(f->state), now_ms = clock_wall_ms();
+    jw_put_u64_text(&w, "earliestMessageTimeStamp",
+                    earliest_ms > 0 && earliest_ms < now_ms ? earliest_ms : now_ms);
     jw_put_u64_text(&w, "bootTimestamp", f->started_ms);
     kv_runtime(&w, clock_wall_ms() - f->started_ms);
     kv_sends(f, &w);
