@@ -231,13 +231,29 @@ static bool is_worth_waiting(const struct replayed *p, const struct remoting_cmd
            (denial_of(answer) != 0 && !spooler_has_given_up(p->lane->slot->spooler, p->record.topic));
 }
 
+/* The topic has just become read-only there, as in a retirement. Once spool_retired.c has heard of that, the key gets
+ * a queue of another group. */
+static bool may_move_soon(const struct replayed *p, const struct remoting_cmd *answer)
+{
+    const struct spooler *sp = p->lane->slot->spooler;
+    if (answer->code != RC_NO_PERMISSION || denial_of(answer) != 0 ||
+        !retired_follows_key(sp, p->record.flags))
+        return false;
+    char topic[SPOOL_NAME_MAX];
+    (void)str_copy(p->record.topic, topic, sizeof topic);
+    const struct route *route = directory_route(sp->client, topic);
+    const struct route_broker *b = route_find(route, p->lane->via->name);
+    return route && route_write_queues(route) > (b ? route_broker_write_queues(b) : 0);
+}
+
 static void take_refusal(struct replayed *p, int err, const struct remoting_cmd *answer)
 {
     struct lane *l = p->lane;
     struct spooler *sp = l->slot->spooler;
     char why[LMQ_ERROR_TEXT_MAX - 120];
     call_explain(&p->call, err, answer, why, sizeof why);
-    bool passes = answer && (spool_answer_passes(answer) || logical_wants_new_route(answer));
+    bool passes = answer && (spool_answer_passes(answer) || logical_wants_new_route(answer) ||
+                             may_move_soon(p, answer));
     if (answer && !is_worth_waiting(p, answer) && (!passes || ++l->errors > ERRORS_MAX)) {
         l->errors = 0;
         l->proven = !passes; /* the group is up: do not go on one by one */

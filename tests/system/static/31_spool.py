@@ -4,6 +4,7 @@
 import ctypes
 import json
 import os
+import signal
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -12,7 +13,7 @@ from unittest import mock
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import python_client
-from brokers import PROCESSES, Client, Refused, code_of, messages, run, until
+from brokers import PROCESSES, Client, Refused, code_of, freeze, messages, run, until
 from closed import answers
 from mqadmin import NAMESRV, NAMESRV_PORT, admin
 from scaling import CLUSTER, ROUTE, STILL_WAITS, commit, create, ordinary, phase, waits, writable
@@ -122,6 +123,23 @@ def keys_follow_their_queues_after_a_pause(root):
         assert [send(client, key + "3", key) for key in (A_TO_C, C_TO_A, B_TO_A)] == ["ok"] * 3
     assert sorted(stored(cluster, "a"), key=lambda body: body[0]) == ["b1", "b2", "b3", "d1", "d2", "d3"]
     assert stored(cluster, "c") == ["c1", "c2", "c3"]
+
+
+@long_case
+def a_replay_follows_its_key_when_the_topic_has_just_closed(root):
+    """The group comes back with the topic read-only. The nameserver is frozen, so the producer's route does not say so."""
+    cluster = two_groups(root)
+    with producer(root) as client:
+        assert send(client, "0") == "ok"
+        freeze(cluster.namesrv)
+        ordinary(cluster, "P", "b", perm=4)
+        cluster.groups["b"].replicas[0].kill()
+        assert send(client, "1") == "spooled"
+        cluster.groups["b"].start()
+        client.drain_spool(1)
+        cluster.namesrv.send_signal(signal.SIGCONT)
+        assert client.drain_spool(DRAIN_S) and client.spool_counters()["set_aside"] == 0
+    assert stored(cluster, "a") == ["1"]
 
 
 def refuses_named_queue(client):
@@ -506,6 +524,7 @@ def other_groups_are_waited_for(root):
 
 
 TESTS = (a_closed_group_hands_on_its_records, keys_follow_their_queues_after_a_pause, a_refused_send_keeps_the_layout,
+         a_replay_follows_its_key_when_the_topic_has_just_closed,
          older_records_of_a_named_queue_pass_the_pause, a_producer_misses_a_cancelled_retirement,
          a_selected_record_is_replayed_after_a_retirement, a_selected_record_is_replayed_after_a_resize,
          a_keyed_record_is_replayed_after_a_resize, consumers_without_order_hold_nothing_up,
