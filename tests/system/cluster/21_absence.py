@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 from brokers import Client, code_of, run, until
-from catalogue import STATUS, closed_cluster, send_code, share
+from catalogue import closed_cluster, send_code, share
 from mqadmin import admin
 from scaling import CLUSTER, ordinary
 from selection import long_case
@@ -98,7 +98,7 @@ def a_copied_store_loses_no_revocation(root):
     for topic in "TU":
         grant(b.client(), f"Topic:{topic}", "Pub")
     assert share(b.client(), "User:ann", "*") == []
-    until(lambda: json.loads(b.client().call(STATUS)[1])["clusterId"], "the copy will have the cluster's id")
+    cluster.await_id()
     b.stop()
     shutil.copytree(b.dir, root + "/copy")
     b.start()

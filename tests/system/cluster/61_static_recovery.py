@@ -19,6 +19,7 @@ HALF, COMMIT = 4, 8
 
 
 def backup_of(root, cluster, name):
+    cluster.await_id()
     return back_up(f"{root}/{name}", cluster.groups[name].replicas[0])
 
 

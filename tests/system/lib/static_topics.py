@@ -11,6 +11,7 @@ from brokers import MAX_OFFSET, OFFSET_GET, OFFSET_PUT, SEND, Client, Group, Ref
 from mqadmin import MQNAMESRV, NAMESRV, NAMESRV_PORT
 
 UPDATE_STATIC, RELEASE, TOPIC_CONFIG, CLUSTER, LOCK, UNLOCK = 513, 30093, 351, 106, 41, 42
+CATALOGUE_STATUS = 30122
 LOGICAL_BROKER = "__syslo__global__"
 NOTHING_NEW, PULL_AGAIN = 19, 20
 
@@ -110,6 +111,14 @@ class Cluster:
                 until(lambda r=replica: r.ready() and code_of(r.status) == 0, "the first user is there")
             self.groups[name].wait()
         until(lambda: self.leaders_listed() == running, "the nameserver lists the running groups")
+
+    def await_id(self):
+        """A new cluster agrees on its id a second after its nameserver's start. An earlier copy of a store lacks it."""
+        def ids():
+            replicas = (group.running()[0] for group in self.groups.values() if group.running())
+            return {json.loads(replica.client().call(CATALOGUE_STATUS)[1])["clusterId"] for replica in replicas}
+
+        until(lambda: len(found := ids()) == 1 and "" not in found, "the groups have one id")
 
     def leaders_listed(self):
         try:
