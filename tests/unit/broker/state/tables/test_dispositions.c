@@ -58,10 +58,12 @@ static const char *verdicts(void)
 
 static void consume_to(uint64_t offset)
 {
+    bool is_first = state_offset(rig.state, STR("g"), STR("T"), 0, &(uint64_t){0}) != 0;
     const struct reset_mark *mark = state_reset_mark(rig.state, STR("g"), STR("T"), 0);
-    Ledgermq__Command__OffsetCommit *one = PROTO(
-        OffsetCommit, offset_commit, .group = "g", .topic_uid = rig_uid(&rig, "T"), .offset = offset,
-        .reset = mark ? mark->entry : 0, .start = state_level(rig.state) >= LEVEL_OWED ? offset + 1 : 0);
+    Ledgermq__Command__OffsetCommit *one =
+        PROTO(OffsetCommit, offset_commit, .group = "g", .topic_uid = rig_uid(&rig, "T"), .offset = offset,
+              .reset = mark ? mark->entry : 0,
+              .start = is_first && state_level(rig.state) >= LEVEL_OWED ? offset + 1 : 0);
     EXPECT_OK(APPLY(OFFSETS_COMMIT, OffsetsCommit, .commits = &one, .n_commits = 1));
 }
 
