@@ -34,7 +34,7 @@ int gather_commit(struct gather *g, struct str group, struct str topic, uint32_t
                   gather_fn done, void *arg);
 /* The offset that was just given came from a tool, so no verdict may take it for a consumption. */
 void gather_note_tool(struct gather *g, struct str group, struct str topic, uint32_t queue_id);
-/* The offset that was just given is where the group begins. It is void if a pop has begun the queue before its entry. */
+/* The offset that was just given is where the group begins. It is void if a pop begins the queue first. */
 void gather_note_start(struct gather *g, struct str group, struct str topic, uint32_t queue_id);
 /* What the offset will be when everything gathered is applied, else what the state has: a consumer reads what it has
  * told. ERR_NOT_FOUND: the group has none. */
