@@ -37,8 +37,10 @@
 #define PROBE_READ   16u        /* records that are read while the lane does not move */
 #define ATTEMPT_MS   5000u      /* or sendMsgTimeout, if that is longer */
 #define PAUSE_MS     300u       /* after an error, and between questions for routes */
-#define ERRORS_MAX   100u /* answers "system error" in a row, after which the record is taken for their cause */
-#define BURST_MS     100u /* localSpoolReplayRate may be saved up for so long */
+#define MOVE_TRIES \
+    30u /* The lane waits for so many answers "not writable" in a row, in case its keys move. */
+#define ERRORS_MAX 100u /* answers "system error" in a row, after which the record is taken for their cause */
+#define BURST_MS   100u /* localSpoolReplayRate may be saved up for so long */
 
 /* ---- the window ---- */
 
@@ -236,7 +238,7 @@ static bool is_worth_waiting(const struct replayed *p, const struct remoting_cmd
 static bool may_move_soon(const struct replayed *p, const struct remoting_cmd *answer)
 {
     const struct spooler *sp = p->lane->slot->spooler;
-    if (answer->code != RC_NO_PERMISSION || denial_of(answer) != 0 ||
+    if (answer->code != RC_NO_PERMISSION || denial_of(answer) != 0 || p->lane->errors >= MOVE_TRIES ||
         !retired_follows_key(sp, p->record.flags))
         return false;
     char topic[SPOOL_NAME_MAX];
@@ -255,8 +257,8 @@ static void take_refusal(struct replayed *p, int err, const struct remoting_cmd 
     bool passes = answer && (spool_answer_passes(answer) || logical_wants_new_route(answer) ||
                              may_move_soon(p, answer));
     if (answer && !is_worth_waiting(p, answer) && (!passes || ++l->errors > ERRORS_MAX)) {
-        l->errors = 0;
-        l->proven = !passes; /* the group is up: do not go on one by one */
+        l->errors = passes ? 0 : l->errors; /* A topic that stays read-only is waited for only once. */
+        l->proven = !passes;                /* the group is up: do not go on one by one */
         set_aside(p, why);
         return;
     }

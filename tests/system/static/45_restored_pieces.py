@@ -56,6 +56,7 @@ def restore_and_send(root, restored, groups, names="ab"):
     for group in groups:
         cluster.at("a").commit(1, group=group)
     replicas = {name: cluster.groups[name].replicas[0] for name in restored}
+    cluster.await_id()
     backups = {name: back_up(f"{root}/{name}", replica) for name, replica in replicas.items()}
     for name, replica in replicas.items():
         cluster.groups[name].end()
