@@ -373,7 +373,7 @@ void deleter_start(struct deleter *d, const struct deletion_plan *plan)
         note_block(d);
         return;
     }
-    if (!deletes_log && d->begun_ms < d->led.rests_until_ms)
+    if (!deletes_log && !plan->is_asked && d->begun_ms < d->led.rests_until_ms)
         return;
     d->order =
         (struct deletion_order){.f = f,

@@ -30,6 +30,7 @@ struct deletion_plan {
     enum retention_block block;
     dl_peer_t laggard; /* for BLOCK_REPLICA */
     struct expiry expiry;
+    bool is_asked; /* An operator wants it, so it does not wait for the rest between surveys. */
 };
 
 struct deleter_parts {

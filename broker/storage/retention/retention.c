@@ -244,9 +244,10 @@ static void decide(struct retention *r, uint32_t hours)
         !agreement_is_reached(&r->agreement) || must_abandon_archive(r))
         return;
     r->hours = r->is_asked ? UINT32_MAX : hours;
-    r->is_asked = false;
     r->decided_ms = loop_now_ms(f->loop);
     struct deletion_plan made = make_plan(r, r->hours, clock_wall_ms()), *plan = &made;
+    plan->is_asked = r->is_asked;
+    r->is_asked = false;
     wait_for_archive(r, plan);
     dl_pos_t limit = plan->before > plan->begin
                          ? laggards_limit(&r->laggards, f, plan->before, disk_is_tight(f, r->disk_space),

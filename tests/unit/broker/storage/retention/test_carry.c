@@ -610,6 +610,32 @@ START_TEST(a_queue_begins_behind_what_went_with_the_archive)
 }
 END_TEST
 
+static bool reports_owed_bytes(void)
+{
+    struct bld body = bld_of(65536);
+    struct jw w = jw_of(&body);
+    jw_object(&w);
+    retention_put_info(rig.m.retention, &w);
+    static const char none[] = "\"owedBytes\":\"0\"";
+    bool has_some = !memmem(body.b->data, body.b->len, none, sizeof none - 1);
+    bld_drop(&body);
+    return has_some;
+}
+
+START_TEST(an_operators_request_is_served_right_after_a_slow_survey)
+{
+    retention_now(rig.m.retention);
+    move_clock(100);
+    finish_deletion();
+    ck_assert(!reports_owed_bytes());
+    commit("g", "T", 0, 0);
+    store("T", 3, 70000);
+    retention_now(rig.m.retention);
+    finish_deletion();
+    ck_assert(reports_owed_bytes());
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("carry");
@@ -635,5 +661,6 @@ int main(void)
     tcase_add_test(tc, several_objects_are_rewritten_between_two_cuts);
     tcase_add_test(tc, an_index_that_cannot_be_read_keeps_the_log);
     tcase_add_test(tc, a_queue_begins_behind_what_went_with_the_archive);
+    tcase_add_test(tc, an_operators_request_is_served_right_after_a_slow_survey);
     return run_suite(suite);
 }
