@@ -1,4 +1,4 @@
-/* doctor.h - the checks of `mqadmin doctor` and of the console's page Doctor. docs/reference/limits.md lists them.
+/* doctor.h - the checks of `mqadmin doctor` and of the console's page Doctor (docs/reference/errors/doctor.md).
  * Pure. */
 #ifndef CLIENT_ADMIN_DOCTOR_H
 #define CLIENT_ADMIN_DOCTOR_H

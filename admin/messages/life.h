@@ -3,7 +3,8 @@
  *
  * A message is stored again for each retry, as a dead letter, and when its waiting is over. Each such copy is added
  * with what the brokers know of it. The result is a list of events, and for each consumer group a state, which the
- * newest copy decides. What nobody knows is called unknown, never guessed. docs/reference/limits.md explains the words.
+ * newest copy decides. What nobody knows is called unknown, never guessed.
+ * docs/operate/consumer-lag.md explains the words.
  *
  * No I/O: the caller asks and prints. All texts are copied.
  */

@@ -1,6 +1,6 @@
 /*
  * verdict.h - compares the two sides of the books (books.h), and says in words where they differ.
- * docs/reference/limits.md explains each column, and verdict.c each kind of finding. No I/O; one thread.
+ * docs/operate/consumer-lag.md explains each column, and verdict.c each kind of finding. No I/O; one thread.
  *
  * Reports may be missing, but none claims too much. So a message is called lost only when more were acknowledged than
  * the log has; whatever a missing report could explain has a milder name.

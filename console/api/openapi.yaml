@@ -428,7 +428,7 @@ paths:
         default: {$ref: '#/components/responses/Problem'}
   /messages/{id}/life:
     get:
-      summary: What has happened to it, as `mqadmin message describe --json` tells it (docs/reference/limits.md).
+      summary: What has happened to it, as `mqadmin message describe --json` tells it (docs/operate/consumer-lag.md).
       parameters:
         - {name: id, in: path, required: true, schema: {type: string}, description: 'of either kind, or a key'}
         - {name: topic, in: query, schema: {type: string}, description: 'where to look for it (all)'}
@@ -768,7 +768,7 @@ components:
       additionalProperties: false
       minProperties: 8
       properties:
-        check: {type: string}  # docs/reference/limits.md lists them
+        check: {type: string}  # docs/reference/errors/doctor.md lists them
         severity: {enum: [critical, warning, note]}
         broker: {type: string, nullable: true}
         replica: {type: string, nullable: true}

@@ -53,7 +53,7 @@ def none_is_missing(_):
 
 
 def the_manual_lists_the_checks_of_the_doctor(_):
-    manual = (web / "../../docs/reference/limits.md").read_text().partition("### The checks of doctor")[2].partition("\n#")[0]
+    manual = (web / "../../docs/reference/errors/doctor.md").read_text()
     listed = [name for row in manual.splitlines() if row.startswith("|") for name in re.findall(r"`(\w+)`", row)]
     assert checks and sorted(check for check, _, _ in checks) == sorted(listed)
 

@@ -2,7 +2,7 @@
  * received.h - a message that an application has received and sends again, as in m.setTopic(next); producer.send(m).
  *
  * RocketMQ's remoting clients send all its properties along. What is left over from its first trip must not override
- * what the application asks now. docs/reference/limits.md lists where the two cannot be told apart. Pure.
+ * what the application asks now. docs/clients/rocketmq-errors.md lists where the two cannot be told apart. Pure.
  */
 #ifndef BROKER_PRODUCE_RECEIVED_H
 #define BROKER_PRODUCE_RECEIVED_H

@@ -48,7 +48,7 @@ def cluster_with(root, topics, options):
 def scaling(root):
     page = Path(TOP, "docs/operate/cluster.md").read_text("utf-8")
     create, (retire, retired) = steps_of(section(page, "Static topics") + section(page, "Retire a group"))
-    [add] = steps_of(section(Path(TOP, "docs/reference/limits.md").read_text("utf-8"), "Moving static queues"))
+    [add] = steps_of(section(Path(TOP, "docs/operate/broker-groups.md").read_text("utf-8"), "Moving static queues"))
     with cluster_with(root, ["payments"], "-a +deduplicate=true"):
         follow(root, *create)
         shell(root, f"{CLUSTER} start --nodes 1 --groups 2")
