@@ -28,8 +28,7 @@ An application can notice these. The suite does not compare those marked \u2020.
 FURTHER_HEAD = """
 ## Further differences
 
-[`differences.toml`](../../tests/conformance/differences.toml) also has minor ones
-in the codes and fields of responses, and in the properties of messages.
+[`differences.toml`](../../tests/conformance/differences.toml) also has the minor ones.
 """
 CATALOG_HEAD = """
 ## Requests, fields, properties and attributes
