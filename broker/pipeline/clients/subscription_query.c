@@ -59,7 +59,10 @@ static bool takes_large_pulls(const struct json *properties)
     } defaults[] = {{"pullInterval", 0, 0},
                     {"consumeMessageBatchMaxSize", 1, 1},
                     {"pullThresholdForQueue", 1000, INT32_MAX},
-                    {"pullThresholdForTopic", -1, -1}};
+                    {"pullThresholdForTopic", -1, -1},
+                    {"pullThresholdSizeForQueue", 100, INT32_MAX},
+                    {"pullThresholdSizeForTopic", -1, -1},
+                    {"consumeConcurrentlyMaxSpan", 2000, INT32_MAX}};
     for (size_t i = 0; i < sizeof defaults / sizeof defaults[0]; i++) {
         int64_t value;
         if (!str_to_i64(json_get_str(properties, defaults[i].name), &value) || value < defaults[i].min ||
@@ -194,9 +197,8 @@ bool subscription_query_takes_large_pulls(struct subscription_queries *all, cons
     struct client_handle handle = handle_for(all, pull, g, member);
     const struct client_settings *told = &member->settings;
     uint64_t age_ms = told->asked_ms > 0 ? loop_now_ms(all->f->loop) - told->asked_ms : UINT64_MAX;
-    bool takes =
-        told->takes_large_pulls && told->handle_id == handle.id && age_ms < SUBSCRIPTION_QUERY_VALID_MS;
-    if (age_ms >= SUBSCRIPTION_QUERY_VALID_MS / 2)
+    bool takes = told->takes_large_pulls && told->handle_id == handle.id && age_ms < LARGE_PULLS_VALID_MS;
+    if (age_ms >= (told->takes_large_pulls ? LARGE_PULLS_VALID_MS / 2 : SMALL_PULLS_VALID_MS))
         query(all, g, member, handle, NULL);
     return takes;
 }

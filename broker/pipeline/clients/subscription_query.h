@@ -18,10 +18,12 @@ struct pushes;
 
 /* A pull waits this long for the consumer's response. */
 #define SUBSCRIPTION_QUERY_TIMEOUT_MS 1000u
-/* An application can change its settings at any time, so they count for so long. They are renewed after half of it. */
-#define SUBSCRIPTION_QUERY_VALID_MS 20000u
-#define JAVA_DEFAULT_PULL_COUNT     32u  /* This is the default of pullBatchSize. */
-#define JAVA_LARGE_PULL_COUNT       256u /* So many messages go to a consumer that takes large pulls. */
+/* An application can throttle a running consumer, so settings allow large pulls only for so long. They are renewed
+ * after half of it. */
+#define LARGE_PULLS_VALID_MS    2000u
+#define SMALL_PULLS_VALID_MS    10000u /* A consumer with other settings, or a silent one, is asked so often. */
+#define JAVA_DEFAULT_PULL_COUNT 32u    /* This is the default of pullBatchSize. */
+#define JAVA_LARGE_PULL_COUNT   256u   /* So many messages go to a consumer that takes large pulls. */
 
 struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes);
 

@@ -5,16 +5,34 @@
 #include "broker/pipeline/clients/subscription_query.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"
 
-#define SETTINGS(interval, batch, of_queue, of_topic)                   \
-    "pullInterval:\"" interval "\",consumeMessageBatchMaxSize:\"" batch \
-    "\",pullThresholdForQueue:\"" of_queue "\",pullThresholdForTopic:\"" of_topic "\""
-#define DEFAULTS SETTINGS("0", "1", "1000", "-1")
+/* Returns what a consumer tells that has changed one setting. With a null `value`, it does not tell that one. */
+static const char *settings_with(const char *name, const char *value)
+{
+    static const char *const defaults[][2] = {{"pullInterval", "0"},
+                                              {"consumeMessageBatchMaxSize", "1"},
+                                              {"pullThresholdForQueue", "1000"},
+                                              {"pullThresholdForTopic", "-1"},
+                                              {"pullThresholdSizeForQueue", "100"},
+                                              {"pullThresholdSizeForTopic", "-1"},
+                                              {"consumeConcurrentlyMaxSpan", "2000"}};
+    static char all[512];
+    int len = snprintf(all, sizeof all, "unitMode:\"false\"");
+    for (size_t i = 0; i < COUNT(defaults); i++) {
+        const char *told = strcmp(defaults[i][0], name) == 0 ? value : defaults[i][1];
+        if (told)
+            len += snprintf(all + len, sizeof all - (size_t)len, ",%s:\"%s\"", defaults[i][0], told);
+    }
+    return all;
+}
+
+#define DEFAULTS    settings_with("", NULL)
+#define FROM(where) ",consumeFromWhere:\"CONSUME_FROM_" where "\""
 
 static void begin(void)
 {
     begin_clocked();
     connections[1].awaited_code = GET_CONSUMER_RUNNING_INFO;
-    heartbeat("c", "g", PUSHES, "T", "*");
+    heartbeat("c", "g", PUSHES FROM("LAST_OFFSET"), "T", "*");
     store_messages("T", 0, 300, "");
 }
 
@@ -32,21 +50,26 @@ static void tell(const char *settings)
 }
 
 static const struct {
-    const char *settings;
+    const char *name, *value;
     int64_t count;
-} rows[] = {{DEFAULTS, 256},
-            {SETTINGS("0", "1", "1001", "-1"), 256},
-            {SETTINGS("1", "1", "1000", "-1"), 32},
-            {SETTINGS("0", "2", "1000", "-1"), 32},
-            {SETTINGS("0", "1", "999", "-1"), 32},
-            {SETTINGS("0", "1", "1000", "5000"), 32},
-            {"", 32}};
+} rows[] = {{"", NULL, 256},
+            {"pullInterval", NULL, 32},
+            {"pullInterval", "1", 32},
+            {"consumeMessageBatchMaxSize", "2", 32},
+            {"pullThresholdForQueue", "999", 32},
+            {"pullThresholdForQueue", "1001", 256},
+            {"pullThresholdForTopic", "5000", 32},
+            {"pullThresholdSizeForQueue", "99", 32},
+            {"pullThresholdSizeForQueue", "101", 256},
+            {"pullThresholdSizeForTopic", "500", 32},
+            {"consumeConcurrentlyMaxSpan", "1999", 32},
+            {"consumeConcurrentlyMaxSpan", "2001", 256}};
 
 START_TEST(the_settings_decide_and_are_asked_for_once)
 {
     ck_assert_int_eq(count_pulled(WAITS, "32"), 32);
     ck_assert_int_eq(count_pulled(WAITS, "32"), 32);
-    tell(rows[_i].settings);
+    tell(settings_with(rows[_i].name, rows[_i].value));
     ck_assert_int_eq(count_pulled(WAITS, "32"), rows[_i].count);
     ck_assert_int_eq(count_pulled(WAITS | COMMITS, "32"), rows[_i].count);
     ck_assert_uint_eq(connections[1].received, 1);
@@ -76,14 +99,38 @@ START_TEST(large_pulls_end_when_the_consumer_changes_its_settings_or_is_silent)
 {
     count_pulled(WAITS, "32");
     tell(DEFAULTS);
-    skip_ms(SUBSCRIPTION_QUERY_VALID_MS / 2);
+    skip_ms(1000);
     ck_assert_int_eq(count_pulled(WAITS, "32"), 256);
     ck_assert_uint_eq(connections[1].received, 2);
     if (_i == 0)
-        tell(SETTINGS("500", "1", "1000", "-1"));
+        tell(settings_with("pullInterval", "500"));
     else
         pass_ms(SUBSCRIPTION_QUERY_TIMEOUT_MS + 1);
     ck_assert_int_eq(count_pulled(WAITS, "32"), 32);
+}
+END_TEST
+
+START_TEST(a_consumer_that_has_paused_for_two_seconds_gets_no_large_pull)
+{
+    count_pulled(WAITS, "32");
+    tell(DEFAULTS);
+    skip_ms(2000);
+    ck_assert_int_eq(count_pulled(WAITS, "32"), 32);
+    tell(DEFAULTS);
+    ck_assert_int_eq(count_pulled(WAITS, "32"), 256);
+}
+END_TEST
+
+START_TEST(a_consumer_that_paces_itself_is_asked_rarely)
+{
+    count_pulled(WAITS, "32");
+    tell(settings_with("pullInterval", "500"));
+    skip_ms(9000);
+    count_pulled(WAITS, "32");
+    ck_assert_uint_eq(connections[1].received, 1);
+    skip_ms(1000);
+    count_pulled(WAITS, "32");
+    ck_assert_uint_eq(connections[1].received, 2);
 }
 END_TEST
 
@@ -94,5 +141,7 @@ int main(void)
     tcase_add_loop_test(tc, the_settings_decide_and_are_asked_for_once, 0, COUNT(rows));
     tcase_add_test(tc, other_pulls_and_the_brokers_limits_stay_as_they_are);
     tcase_add_loop_test(tc, large_pulls_end_when_the_consumer_changes_its_settings_or_is_silent, 0, 2);
+    tcase_add_test(tc, a_consumer_that_has_paused_for_two_seconds_gets_no_large_pull);
+    tcase_add_test(tc, a_consumer_that_paces_itself_is_asked_rarely);
     return run_suite(suite);
 }
