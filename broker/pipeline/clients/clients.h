@@ -55,8 +55,9 @@ struct client {
         bool has_retry_limit; /* It has a maxReconsumeTimes of its own. */
         bool takes_large_pulls;
         int32_t retry_limit;
-        uint64_t handle_id; /* It has answered over this connection. It is 0 after no answer. */
-        uint64_t asked_ms;  /* The loop time at which the last question ended, or 0. */
+        uint64_t handle_id;       /* It has answered over this connection. It is 0 after no answer. */
+        uint64_t asked_ms;        /* The loop time at which the last question ended, or 0. */
+        uint64_t spared_until_ms; /* No question about large pulls is asked before this loop time. */
     } settings;
 };
 

@@ -14,6 +14,7 @@
 #define RESPONSE_NODES_MAX 200000u /* This limits the JSON of a response, which also describes each queue. */
 /* This is the retry limit of a consumer that has not told its own: the lowest that allows a retry. */
 #define UNKNOWN_RETRY_LIMIT 1
+#define OFFSETS_RECHECK_MS  100u /* A group that lacks offsets is looked at so often for each member. */
 
 struct query {
     struct query_key {
@@ -100,6 +101,7 @@ static void finish(const struct query *q, const struct remoting_cmd *response)
         clients_settings(f->clients, str_of(q->key.group), str_of(q->client_id));
     if (!settings)
         return;
+    told.spared_until_ms = settings->spared_until_ms;
     if (response)
         *settings = told;
     settings->takes_large_pulls = told.takes_large_pulls;
@@ -187,6 +189,48 @@ bool subscription_query_start(struct subscription_queries *all, const struct req
     return true;
 }
 
+/* Returns true if the group has a stored offset in each queue of its topics. Retries always begin at a told offset. */
+static bool has_all_offsets(const struct front *f, const struct client_group *g)
+{
+    bool has_all = true;
+    struct walk walk;
+    clients_walk_subscriptions(f->clients, g, &walk);
+    while (has_all && walk_peek(&walk)) {
+        struct str topic = str_of(((const struct subscription *)walk_next(&walk))->topic);
+        const struct topic *t = str_starts(topic, RETRY_PREFIX) ? NULL : state_topic(f->state, topic);
+        uint64_t offset;
+        for (uint32_t id = 0; t && has_all && id < t->read_queues; id++)
+            has_all = state_offset(f->state, str_of(g->name), topic, id, &offset) == 0;
+    }
+    walk_end(&walk);
+    return has_all;
+}
+
+/* Returns false while the member may lack an offset; see subscription_query.h. A group that begins at the end is told
+ * its offsets, and one that broadcasts reads them from a file. */
+static bool can_answer(const struct front *f, const struct client_group *g, const struct client *member)
+{
+    uint64_t now_ms = loop_now_ms(f->loop);
+    if (now_ms < member->settings.spared_until_ms)
+        return false;
+    if (g->model.broadcasting || strcmp(g->model.from_where, "CONSUME_FROM_LAST_OFFSET") == 0 ||
+        member->settings.takes_large_pulls || has_all_offsets(f, g))
+        return true;
+    clients_settings(f->clients, str_of(g->name), str_of(member->id))->spared_until_ms =
+        now_ms + OFFSETS_RECHECK_MS;
+    return false;
+}
+
+void subscription_query_on_missing_offset(struct subscription_queries *all, const struct pending *pull,
+                                          struct str group)
+{
+    char sender[CLIENT_ID_MAX + 1];
+    clients_name(all->f->clients, pull, sender);
+    struct client_settings *settings = clients_settings(all->f->clients, group, str_of(sender));
+    if (settings)
+        settings->spared_until_ms = loop_now_ms(all->f->loop) + MISSING_OFFSET_MS;
+}
+
 bool subscription_query_takes_large_pulls(struct subscription_queries *all, const struct pending *pull,
                                           struct str group)
 {
@@ -198,7 +242,8 @@ bool subscription_query_takes_large_pulls(struct subscription_queries *all, cons
     const struct client_settings *told = &member->settings;
     uint64_t age_ms = told->asked_ms > 0 ? loop_now_ms(all->f->loop) - told->asked_ms : UINT64_MAX;
     bool takes = told->takes_large_pulls && told->handle_id == handle.id && age_ms < LARGE_PULLS_VALID_MS;
-    if (age_ms >= (told->takes_large_pulls ? LARGE_PULLS_VALID_MS / 2 : SMALL_PULLS_VALID_MS))
+    bool is_due = age_ms >= (told->takes_large_pulls ? LARGE_PULLS_VALID_MS / 2 : SMALL_PULLS_VALID_MS);
+    if (is_due && can_answer(all->f, g, member))
         query(all, g, member, handle, NULL);
     return takes;
 }

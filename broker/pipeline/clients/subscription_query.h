@@ -6,7 +6,12 @@
  * sends request 307, whose response lists the subscriptions, and takes these like a heartbeat's.
  *
  * That response also has the consumer's maxReconsumeTimes, which a pop must know and does not name, and the settings
- * that show whether larger pulls would do it harm. Loop thread.
+ * that show whether larger pulls would do it harm.
+ *
+ * To answer, a consumer fetches each offset that it lacks. Since 5.2.0, it waits for that in the thread pool that must
+ * also deliver the offset, and that has one thread for each processor. If no other thread is free, the whole client
+ * stands still for 5 s for each such queue. So large pulls are no reason to ask a consumer that may lack an offset.
+ * Loop thread.
  */
 #ifndef BROKER_CLIENTS_SUBSCRIPTION_QUERY_H
 #define BROKER_CLIENTS_SUBSCRIPTION_QUERY_H
@@ -20,10 +25,13 @@ struct pushes;
 #define SUBSCRIPTION_QUERY_TIMEOUT_MS 1000u
 /* An application can throttle a running consumer, so settings allow large pulls only for so long. They are renewed
  * after half of it. */
-#define LARGE_PULLS_VALID_MS    2000u
-#define SMALL_PULLS_VALID_MS    10000u /* A consumer with other settings, or a silent one, is asked so often. */
-#define JAVA_DEFAULT_PULL_COUNT 32u    /* This is the default of pullBatchSize. */
-#define JAVA_LARGE_PULL_COUNT   256u   /* So many messages go to a consumer that takes large pulls. */
+#define LARGE_PULLS_VALID_MS 2000u
+#define SMALL_PULLS_VALID_MS 10000u /* A consumer with other settings, or a silent one, is asked so often. */
+/* After a pull without an offset, its sender is not asked for so long. By then, its long polls of 15 s have ended at
+ * all broker groups, which gives it the offsets of empty queues. */
+#define MISSING_OFFSET_MS       20000u
+#define JAVA_DEFAULT_PULL_COUNT 32u  /* This is the default of pullBatchSize. */
+#define JAVA_LARGE_PULL_COUNT   256u /* So many messages go to a consumer that takes large pulls. */
 
 struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes);
 
@@ -39,6 +47,9 @@ bool subscription_query_retry_limit(struct subscription_queries *all, const stru
 /* Returns true if the sender of this pull is a Java push consumer that has lately told settings with which it neither
  * paces itself nor has batches. It is asked if need be, but the pull does not wait for that. */
 bool subscription_query_takes_large_pulls(struct subscription_queries *all, const struct pending *pull,
+                                          struct str group);
+/* The sender of this pull has no offset for its queue in memory. */
+void subscription_query_on_missing_offset(struct subscription_queries *all, const struct pending *pull,
                                           struct str group);
 
 extern const struct module subscription_queries_module;

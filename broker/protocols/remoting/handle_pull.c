@@ -97,5 +97,9 @@ void handle_pull(struct request *req)
     o.compares_tags = cmd->language == LANG_JAVA && !(sys_flag & PULL_CLASS_FILTER);
     o.may_grow = cmd->language == LANG_JAVA && o.count_max == JAVA_DEFAULT_PULL_COUNT &&
                  (sys_flag & ~PULL_COMMIT_OFFSET) == PULL_SUSPEND;
+    if (o.may_grow && o.commit_offset < 0 && remoting_has(cmd, "commitOffset")) {
+        const struct consume_handlers *handlers = req->user;
+        subscription_query_on_missing_offset(handlers->pulling->subscription_queries, req->kept, o.group);
+    }
     queue_ops_of(req, o.topic, remoting_str(cmd, FIELD_LITE_TOPIC))->pull(req, &o);
 }

@@ -134,6 +134,42 @@ START_TEST(a_consumer_that_paces_itself_is_asked_rarely)
 }
 END_TEST
 
+/* Returns how often the consumer has been asked, after one more pull. */
+static uint32_t questions_after_pull(void)
+{
+    count_pulled(WAITS, "32");
+    return connections[1].received;
+}
+
+START_TEST(a_consumer_is_not_asked_soon_after_a_pull_without_an_offset)
+{
+    succeeds(pull_with(0, WAITS, "maxMsgNums", "32", "commitOffset", "-1", NULL));
+    skip_ms(19000);
+    ck_assert_uint_eq(questions_after_pull(), 0);
+    skip_ms(1000);
+    ck_assert_uint_eq(questions_after_pull(), 1);
+}
+END_TEST
+
+START_TEST(a_group_that_chooses_its_start_is_asked_once_each_queue_has_an_offset)
+{
+    heartbeat("c", "g", _i == 0 ? PUSHES FROM("FIRST_OFFSET") : PUSHES FROM("TIMESTAMP"), "T", "*");
+    for (uint32_t id = 0; id < topic_named("T")->read_queues; id++) {
+        ck_assert_uint_eq(questions_after_pull(), 0);
+        succeeds(call(UPDATE_CONSUMER_OFFSET, QUEUE, "queueId", text(id), "commitOffset", "0"));
+        skip_ms(100);
+    }
+    ck_assert_uint_eq(questions_after_pull(), 1);
+}
+END_TEST
+
+START_TEST(a_broadcasting_consumer_needs_no_stored_offset)
+{
+    heartbeat("c", "g", BROADCASTS FROM("FIRST_OFFSET"), "T", "*");
+    ck_assert_uint_eq(questions_after_pull(), 1);
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pull/large");
@@ -143,5 +179,8 @@ int main(void)
     tcase_add_loop_test(tc, large_pulls_end_when_the_consumer_changes_its_settings_or_is_silent, 0, 2);
     tcase_add_test(tc, a_consumer_that_has_paused_for_two_seconds_gets_no_large_pull);
     tcase_add_test(tc, a_consumer_that_paces_itself_is_asked_rarely);
+    tcase_add_test(tc, a_consumer_is_not_asked_soon_after_a_pull_without_an_offset);
+    tcase_add_loop_test(tc, a_group_that_chooses_its_start_is_asked_once_each_queue_has_an_offset, 0, 2);
+    tcase_add_test(tc, a_broadcasting_consumer_needs_no_stored_offset);
     return run_suite(suite);
 }
