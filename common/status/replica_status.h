@@ -22,6 +22,7 @@
     FIELD(bool, joined, root, "joined") \
     FIELD(bool, fenced, root, "fenced") \
     FIELD(bool, superseded, root, "superseded") \
+    FIELD(bool, is_behind_deletion, root, "behindDeletion") /* See state_is_behind_deletion. */ \
     FIELD(int64_t, term, root, "term") \
     FIELD(int64_t, promoted_in_term, root, "promotedInTerm") \
     FIELD(int64_t, level, root, "level") \

@@ -320,7 +320,7 @@ static void open_state(struct replay *replay, const struct stopped_store *t, str
 {
     struct err err;
     if (replay_open(replay, t->dir, t->group, t->self, &err) == 0 &&
-        lost_state_catch_up(replay->state, store, &err) == 0)
+        replay_local_log(replay, store, &err) == 0)
         return;
     escape_printf("The state cannot be used, so only the local log is read: %s.\n", err.text);
     replay_close(replay);

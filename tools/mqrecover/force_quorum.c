@@ -10,12 +10,14 @@
 #include <sys/stat.h>
 
 #include "broker/process/startup/recovery_notes.h"
+#include "broker/state/state.h"
 #include "common/base/clock.h"
 #include "common/base/rng.h"
 #include "dledger/core/members.h"
 #include "dledger/store/unsynced.h"
 #include "tools/mqrecover/commands.h"
 #include "tools/mqrecover/opened_log.h"
+#include "tools/mqrecover/replay.h"
 #include "tools/mqrecover/report.h"
 #include "tools/mqrecover/survey.h"
 
@@ -91,11 +93,41 @@ static int check_others(const struct stopped_store *t, const struct survey *surv
     return 0;
 }
 
-static int recover_log(struct stopped_store *t, struct dl_place *end, struct dl_members *members,
+/* A full follower deletes what its leader has deleted (broker/storage/retention/forget.h). Until it has the entries of
+ * that deletion, it lacks the messages that they carry. The checkpoint alone cannot tell, because it may be older. */
+static int check_beginning(const struct stopped_store *t, struct dl_store *store, bool force, struct err *err)
+{
+    struct dl_store_view log;
+    dl_store_view(store, &log);
+    if (log.begin <= 1)
+        return 0;
+    struct replay replay;
+    int rc = replay_open(&replay, t->dir, t->group, t->self, err);
+    rc = rc != 0 ? rc : replay_local_log(&replay, store, err);
+    dl_pos_t needed_from = rc == 0 ? state_log_begin(replay.state) : 0;
+    replay_close(&replay);
+    if (rc != 0)
+        return err_set(err, rc, "this replica's state cannot be used: %s", err->text);
+    if (needed_from >= log.begin_pos)
+        return 0;
+    if (!force)
+        return err_set(err, ERR_INVALID,
+                       "this replica lacks older messages that may be unread: it needs its log from position "
+                       "%" PRIu64 ", but has it from %" PRIu64 ", as after a full disk. Use another replica, "
+                       "a backup or the archive, or give them up with --force",
+                       needed_from, log.begin_pos);
+    printf("Will also be lost: unread messages, timers and undecided transactions from position %" PRIu64
+           " to %" PRIu64 " of the log.\n",
+           needed_from, log.begin_pos);
+    return 0;
+}
+
+static int recover_log(struct stopped_store *t, bool force, struct dl_place *end, struct dl_members *members,
                        struct err *err)
 {
     struct opened_log log;
     int rc = opened_log_open(&log, t, err);
+    rc = rc != 0 ? rc : check_beginning(t, log.store, force, err);
     if (rc == 0) {
         struct dl_store_view view;
         dl_store_view(log.store, &view);
@@ -106,15 +138,15 @@ static int recover_log(struct stopped_store *t, struct dl_place *end, struct dl_
     return rc;
 }
 
-static int take_over(struct stopped_store *t, const struct dl_members *peers, const struct survey *survey,
-                     struct err *err)
+static int take_over(struct stopped_store *t, const struct command_options *options,
+                     const struct survey *survey, struct err *err)
 {
     struct dl_place end;
     struct dl_members old;
-    int rc = recover_log(t, &end, &old, err);
+    int rc = recover_log(t, options->force, &end, &old, err);
     if (rc != 0)
         return rc;
-    struct dl_members list = peers ? *peers : old;
+    struct dl_members list = options->peers ? *options->peers : old;
     rc = check_members(t, &list, err);
     if (rc != 0)
         return rc;
@@ -178,5 +210,5 @@ int command_force_quorum(struct stopped_store *t, const struct command_options *
         report_promoted_standbys(options->peers, &t->members, NULL, t->self);
     puts("Make sure that the lost replicas do not start with their old stores: a majority of them would be a "
          "second group.");
-    return options->confirmed ? take_over(t, options->peers, &survey, err) : 0;
+    return options->confirmed ? take_over(t, options, &survey, err) : 0;
 }

@@ -31,7 +31,7 @@ static const char usage[] =
     "       mqrecover restore      -c broker.conf --from URL [--until TIME] [--origin ID] [--peers LIST] "
     "[--yes]\n"
     "       mqrecover rejoin       -c broker.conf [--force] [--yes]\n"
-    "       mqrecover force-quorum -c broker.conf [--peers LIST] [--yes]\n"
+    "       mqrecover force-quorum -c broker.conf [--peers LIST] [--force] [--yes]\n"
     "       mqrecover export-lost  -c broker.conf -o FILE\n"
     "       mqrecover restore-topic -c broker.conf --topic NAME [--since TIME | --carry] [--to NAME] "
     "[--yes]\n"
@@ -62,6 +62,7 @@ static const char usage[] =
     "  --delete-first  restore: if both do not fit, delete the old log before a stream is verified\n"
     "  --force         restore: although retention will delete restored messages\n"
     "                  rejoin: although no leader confirms that the log is not needed\n"
+    "                  force-quorum: although this replica lacks older messages that may be unread\n"
     "                  restore-topic: although earlier messages are missing or damaged\n"
     "  --wait SECONDS  how long the other replicas have to answer (2)\n"
     "  -h, --help, -v, --version\n"
@@ -76,7 +77,7 @@ static const struct verb {
     int (*run)(struct stopped_store *t, const struct command_options *options, struct err *err);
 } verbs[] = {{"restore", "iPFXAUEO", command_restore},
              {"rejoin", "F", command_rejoin},
-             {"force-quorum", "P", command_force_quorum},
+             {"force-quorum", "PF", command_force_quorum},
              {"export-lost", "o", command_export_lost},
              {"restore-topic", "FOTtSNCGRdKL", command_restore_topic}};
 

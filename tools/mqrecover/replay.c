@@ -94,6 +94,26 @@ void replay_out_of_turn(struct replay *r, const struct chunk_entry *entry)
     state_apply(r->state, place, head->kind, entry->record + DL_RECORD_HEAD, head->len - DL_RECORD_HEAD);
 }
 
+int replay_local_log(struct replay *r, struct dl_store *store, struct err *err)
+{
+    struct state *state = r->state;
+    struct dl_core_start log;
+    dl_store_start(store, &log);
+    if (state_applied(state) + 1 < log.begin_index)
+        return err_set(err, ERR_DAMAGED, "the log does not continue it");
+    while (state_applied(state) < log.end_index) {
+        struct dl_entry e;
+        int rc = dl_store_entry_blocking(store, state_applied(state) + 1, &e, err);
+        if (rc != 0)
+            return rc;
+        state_apply(state, (struct dl_place){e.index, e.term, e.pos + e.len, 0}, e.kind, dl_entry_body(&e),
+                    dl_entry_body_len(&e));
+        ENSURE(state_applied(state) == e.index);
+        buf_unref(e.buf);
+    }
+    return 0;
+}
+
 struct replaying {
     struct replay *replay;
     struct snapshot *backup;

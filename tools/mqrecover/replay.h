@@ -1,10 +1,12 @@
-/* replay.h - applies the archived log to a downloaded state. It blocks. */
+/* replay.h - applies the archived log to a downloaded state, or a store's own log to its state. It blocks. */
 #ifndef BROKER_RECOVERY_REPLAY_H
 #define BROKER_RECOVERY_REPLAY_H
 
 #include "broker/state/checkpoint/checkpoint.h"
 #include "dledger/archive/chunks.h"
 #include "dledger/snapshot/reader.h"
+
+struct dl_store;
 
 /* It must not be moved while it is open. */
 struct replay {
@@ -28,6 +30,8 @@ bool replay_has_expired(const struct replay *r, const char *topic);
 int replay_entry(struct replay *r, const struct chunk_entry *entry, struct err *err) MUSTCHECK;
 /* Applies a later entry as if it were the next. No entry continues the state after that. */
 void replay_out_of_turn(struct replay *r, const struct chunk_entry *entry);
+/* Applies the rest of a store's log, only in memory: its last entries may never have been committed. */
+int replay_local_log(struct replay *r, struct dl_store *store, struct err *err) MUSTCHECK;
 /* Brings the state to backup->place, durably, and backup->members with it. */
 int replay_to(struct replay *r, const struct shipped_log *log, struct snapshot *backup,
               snapshot_progress_fn show, void *arg, struct err *err) MUSTCHECK;

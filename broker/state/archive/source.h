@@ -71,8 +71,8 @@ void state_set_archive_source(struct state *s, const struct archive_source *sour
 
 /* Returns the position from which the topic's messages are read in the log. */
 dl_pos_t state_local_begin(const struct state *s, const struct topic *t);
-/* Returns true if segments are gone that no applied entry has deleted. After a restart, the state may then take
- * archived messages for deleted ones. */
+/* Returns true if segments are gone that no applied entry has deleted: after a restart, or on a follower whose disk was
+ * full. The state may then take archived or carried messages for deleted ones. */
 bool state_is_behind_deletion(const struct state *s);
 /* As state_rows, for the position of one row. Those of many queues are available together, however small the cache. */
 int state_row_position(struct state *s, struct str topic, uint32_t queue_id, uint64_t offset,

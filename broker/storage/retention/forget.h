@@ -17,7 +17,8 @@ dl_pos_t forget_limit(const struct dl_node *n, const struct dl_store *log, const
  *
  * A follower whose log has no room, or that `needs_room` for a snapshot, may never get the entry that deletes. So it
  * frees what its leader has freed. It keeps its vote: that entry is committed, as is any that has carried owed
- * messages, and a replica cannot lead without them. */
+ * messages, and a replica is not elected without them. force-quorum and promoteSite pass over that election, so they
+ * refuse such a replica. */
 void forget_segments(struct dl_node *n, struct dl_store *log, struct state *s, bool needs_room);
 
 #endif

@@ -9,6 +9,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "lib"))
 from brokers import OFFSET_PUT, STEADY, Group, code_of, refusal, run, until
 from disks import Disk, may_mount
+from recovery import recover
 from selection import long_case
 from sites import Sites
 
@@ -16,6 +17,7 @@ BODY = b"x" * 200000
 SERVICE_NOT_AVAILABLE, UPDATE_CONFIG = 14, 25
 MIB = 1 << 20
 DISK_MIB, MEMORY_MIB = 32, 32
+SLOWEST = 65536
 QUICK = {"cleanResourceInterval": 100, "checkpointMs": 50}
 
 
@@ -31,8 +33,8 @@ def put_on_small_disk(root, replica):
     return disk
 
 
-def start_group(root, small):
-    group = Group(root, 3, **QUICK | STEADY, preferredLeaderId="n0")
+def start_group(root, small, **settings):
+    group = Group(root, 3, **QUICK | STEADY | settings, preferredLeaderId="n0")
     disks = [put_on_small_disk(root, group.replicas[n]) for n in small]
     group.start()
     until(lambda: group.leader() is group.replicas[0], "n0 leads")
@@ -133,6 +135,45 @@ def two_full_followers_can_still_commit_a_deletion(root):
     end(group, disks)
 
 
+def a_quorum_is_not_forced_on_a_follower_that_has_deleted_ahead(root):
+    """It has freed the owed message, and catches up too slowly to get the entry that carries it."""
+    group, disks = start_group(root, small=[2], snapshotBytesPerSecond=SLOWEST)
+    leader, other, full = group.replicas
+    overfill(leader, full)
+    limit_log(leader, 16)
+    until(lambda: status(full)["beginPosition"] > 0, "it deletes")
+    for replica in leader, other, full:
+        replica.kill()
+    assert "lacks older messages" in recover(full, "force-quorum", "--yes", want=1)
+    assert "Will also be lost: unread" in recover(full, "force-quorum", "--force", "--yes")
+    assert "also be lost" not in recover(leader, "force-quorum", "--yes")
+    leader.start()
+    until(lambda: status(leader).get("serving"), "it leads alone")
+    assert leader.client().read_all("Owed") == [b"keep me"]
+    end(group, disks)
+
+
+@long_case
+def a_standby_that_has_deleted_ahead_is_promoted_only_by_force(root):
+    sites = Sites(root, standbys=1, **QUICK)
+    full, = sites.west.replicas
+    disk = put_on_small_disk(root, full)
+    leader = sites.start().east.leader()
+    overfill(leader, full)
+    full.kill()
+    full.settings["standbyBytesPerSecond"] = SLOWEST
+    full.start()
+    until(lambda: status(full).get("source"), "it fetches again")
+    until(lambda: all(peer["connected"] for peer in status(leader)["peers"]), "retention waits for it")
+    limit_log(leader, 16)
+    until(lambda: status(full).get("beginPosition", 0) > 0, "it deletes")
+    sites.east.kill()
+    assert "n3 lacks older messages" in sites.admin("promoteSite", "-z", "west", want=1)
+    assert "would be promoted" in sites.admin("promoteSite", "-z", "west", "--force", "--dry-run")
+    sites.west.kill()
+    disk.remove()
+
+
 @long_case
 def a_full_standby_catches_up(root):
     sites = Sites(root, standbys=1, **QUICK)
@@ -148,7 +189,8 @@ def a_full_standby_catches_up(root):
 
 TESTS = (a_full_follower_catches_up, a_follower_that_restarts_without_a_free_byte_catches_up,
          a_full_follower_behind_the_deletion_makes_room_for_a_snapshot, two_full_followers_can_still_commit_a_deletion,
-         a_full_standby_catches_up)
+         a_quorum_is_not_forced_on_a_follower_that_has_deleted_ahead,
+         a_standby_that_has_deleted_ahead_is_promoted_only_by_force, a_full_standby_catches_up)
 
 if __name__ == "__main__":
     if not may_mount():

@@ -104,6 +104,11 @@ static void plan_group(const struct admin *a, const struct surveyed_group *g, st
     else if (leader || old_site_has_quorum(a, g, &p->best->status))
         err_set(&p->failure, ERR_BUSY,
                 "the old site still has a quorum: use switchSite, or stop its brokers");
+    else if (p->best->status.is_behind_deletion && !admin_has(a, 'f'))
+        err_set(&p->failure, ERR_INVALID,
+                "%s lacks older messages that may be unread, as after a full disk: restore a backup or the "
+                "archive, or give them up with --force",
+                p->best->status.self);
     else if (choose_site(a, g, p) == 0) {
         p->newest_ms = MAX(p->best->status.newest_ms, 0);
         p->last_entry = p->best->status.end;
@@ -204,4 +209,6 @@ const struct admin_verb promote_site_verb = {
     "Give the vote to another site after the voters were lost; the newest messages may be missing",
     promote_site,
     VERB_CHANGES | VERB_PLANS | VERB_NAMESRV,
-    {SITE_OPTIONS, {'f', "force", OPT_FLAG, "also with less than a majority of the site's replicas"}}};
+    {SITE_OPTIONS,
+     {'f', "force", OPT_FLAG,
+      "also with less than a majority of the site's replicas, or without older unread messages"}}};

@@ -26,25 +26,6 @@ struct lost_state {
     struct logged_piece *pieces;
 };
 
-int lost_state_catch_up(struct state *state, struct dl_store *store, struct err *err)
-{
-    struct dl_core_start log;
-    dl_store_start(store, &log);
-    if (state_applied(state) + 1 < log.begin_index)
-        return err_set(err, ERR_DAMAGED, "the log does not continue it");
-    while (state_applied(state) < log.end_index) {
-        struct dl_entry e;
-        int rc = dl_store_entry_blocking(store, state_applied(state) + 1, &e, err);
-        if (rc != 0)
-            return rc;
-        state_apply(state, (struct dl_place){e.index, e.term, e.pos + e.len, 0}, e.kind, dl_entry_body(&e),
-                    dl_entry_body_len(&e));
-        ENSURE(state_applied(state) == e.index);
-        buf_unref(e.buf);
-    }
-    return 0;
-}
-
 struct lost_state *lost_state_new(const struct state *state)
 {
     return mem_copy(&(struct lost_state){.state = state}, sizeof(struct lost_state));

@@ -8,8 +8,6 @@
 #include "broker/state/state.h"
 #include "dledger/store/store.h"
 
-/* Applies the rest of the log. Do not flush the state afterwards: the last entries may never have been committed. */
-int lost_state_catch_up(struct state *state, struct dl_store *store, struct err *err) MUSTCHECK;
 /* The state is lent, and may be NULL. */
 struct lost_state *lost_state_new(const struct state *state);
 void lost_state_free(struct lost_state *s);

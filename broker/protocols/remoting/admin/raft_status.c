@@ -12,6 +12,7 @@
 #include "broker/pipeline/replica/replica_drain.h"
 #include "broker/pipeline/request/forming.h"
 #include "broker/pipeline/request/gate.h"
+#include "broker/state/archive/source.h"
 #include "common/json/json_put.h"
 #include "common/net/addr.h"
 
@@ -100,6 +101,8 @@ static void put_log(const struct front *f, struct jw *w, const struct dl_node_st
     jw_put_u64(w, "checkpointedIndex", state_checkpointed(f->state));
     jw_put_u64(w, "beginPosition", v.begin_pos);
     jw_put_u64(w, "endPosition", v.end_pos);
+    if (state_is_behind_deletion(f->state))
+        jw_put_bool(w, "behindDeletion", true);
 }
 
 static void put_site(const struct front *f, struct jw *w, const struct dl_node_status *s)
