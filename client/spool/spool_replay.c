@@ -37,10 +37,11 @@
 #define PROBE_READ   16u        /* records that are read while the lane does not move */
 #define ATTEMPT_MS   5000u      /* or sendMsgTimeout, if that is longer */
 #define PAUSE_MS     300u       /* after an error, and between questions for routes */
-#define MOVE_TRIES \
-    30u /* The lane waits for so many answers "not writable" in a row, in case its keys move. */
-#define ERRORS_MAX 100u /* answers "system error" in a row, after which the record is taken for their cause */
-#define BURST_MS   100u /* localSpoolReplayRate may be saved up for so long */
+#define ERRORS_MAX   100u /* answers "system error" in a row, after which the record is taken for their cause */
+#define BURST_MS     100u /* localSpoolReplayRate may be saved up for so long */
+/* A record whose key may move waits out so many answers "not writable". The count begins anew only when a record is
+ * stored, so a topic that stays read-only holds up the others only once. */
+#define MOVE_WAITS_MAX 30u
 
 /* ---- the window ---- */
 
@@ -238,7 +239,7 @@ static bool is_worth_waiting(const struct replayed *p, const struct remoting_cmd
 static bool may_move_soon(const struct replayed *p, const struct remoting_cmd *answer)
 {
     const struct spooler *sp = p->lane->slot->spooler;
-    if (answer->code != RC_NO_PERMISSION || denial_of(answer) != 0 || p->lane->errors >= MOVE_TRIES ||
+    if (answer->code != RC_NO_PERMISSION || denial_of(answer) != 0 || p->lane->move_waits >= MOVE_WAITS_MAX ||
         !retired_follows_key(sp, p->record.flags))
         return false;
     char topic[SPOOL_NAME_MAX];
@@ -254,11 +255,13 @@ static void take_refusal(struct replayed *p, int err, const struct remoting_cmd 
     struct spooler *sp = l->slot->spooler;
     char why[LMQ_ERROR_TEXT_MAX - 120];
     call_explain(&p->call, err, answer, why, sizeof why);
-    bool passes = answer && (spool_answer_passes(answer) || logical_wants_new_route(answer) ||
-                             may_move_soon(p, answer));
-    if (answer && !is_worth_waiting(p, answer) && (!passes || ++l->errors > ERRORS_MAX)) {
-        l->errors = passes ? 0 : l->errors; /* A topic that stays read-only is waited for only once. */
-        l->proven = !passes;                /* the group is up: do not go on one by one */
+    bool passes = answer && (spool_answer_passes(answer) || logical_wants_new_route(answer));
+    bool waits = !answer || is_worth_waiting(p, answer);
+    if (!waits && !passes && may_move_soon(p, answer)) {
+        l->move_waits++;
+    } else if (!waits && (!passes || ++l->errors > ERRORS_MAX)) {
+        l->errors = 0;
+        l->proven = !passes; /* the group is up: do not go on one by one */
         set_aside(p, why);
         return;
     }
@@ -286,7 +289,7 @@ static void on_answer(struct call *call, int err, const struct remoting_cmd *ans
         barrier_note_replay(l, &p->record);
         mark_done(p);
         l->proven = true;
-        l->errors = 0;
+        l->errors = l->move_waits = 0;
         sp->counters.replayed += p->record.messages;
         tally(p, remoting_bool_or(answer, FIELD_REPEATED, false) ? TALLY_FOUND : TALLY_REPLAYED);
         group_stored(l->via);

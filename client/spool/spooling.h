@@ -103,6 +103,7 @@ struct lane {
     struct replayed *unsent; /* all before it fly or are done */
     struct group *via;       /* All records in flight were sent there. */
     uint32_t window_count, flying, errors;
+    uint32_t move_waits; /* See MOVE_WAITS_MAX. */
     uint64_t window_bytes, paused_until_ms, asked_ms;
     bool proven;               /* the last answer was good, or a refusal for good, so many may fly */
     bool asking;               /* for the route of its topic */

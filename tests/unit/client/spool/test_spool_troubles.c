@@ -33,6 +33,22 @@ START_TEST(a_topic_that_is_read_only_holds_up_no_other)
 }
 END_TEST
 
+/* The client waits for 30 answers "not writable" in a row, in case the key moves. Other errors are not among them. */
+START_TEST(earlier_errors_do_not_shorten_the_wait_for_a_key_to_move)
+{
+    spool_for(0, "xy");
+    int before = attempts;
+    WAIT_UNTIL(attempts > before + 31);
+    remark = "topic T is not writable on broker a";
+    answers[0] = RC_NO_PERMISSION;
+    before = attempts;
+    WAIT_UNTIL(attempts >= before + 3 || counters().set_aside > 0);
+    drain();
+    ck_assert_int_eq(counters().set_aside, 0);
+    ck_assert(has(0, "xy"));
+}
+END_TEST
+
 static void await_route_questions(int count)
 {
     int before = route_questions;
@@ -295,6 +311,7 @@ int main(void)
     TCase *t = add_case(s, "all", setup, teardown);
     tcase_add_loop_test(t, the_replay_waits_for_a_broker_that_is_read_only, 0, 2);
     tcase_add_test(t, a_topic_that_is_read_only_holds_up_no_other);
+    tcase_add_test(t, earlier_errors_do_not_shorten_the_wait_for_a_key_to_move);
     tcase_add_test(t, the_replay_waits_for_a_group_that_the_routes_have_closed);
     tcase_add_loop_test(t, a_send_to_a_full_topic_fails_at_once_with_the_remedy, 0, 2);
     tcase_add_test(t, a_send_without_a_queue_leaves_the_group_whose_topic_is_full);
