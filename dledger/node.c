@@ -94,8 +94,8 @@ static void carry_log(struct dl_node *n, const struct dl_update *u, const struct
 static void send_now(struct dl_node *n, const struct dl_msg *msg)
 {
     struct dl_msg out = *msg;
-    if (out.type ==
-        DL_MSG_PUSH_RSP) { /* At full speed, the reserve does not last until the next look at the disk. */
+    /* Each response asks the store: at full speed, its reserve would not last until the next periodic check. */
+    if (out.type == DL_MSG_PUSH_RSP) {
         struct dl_space space;
         dl_store_space(n->store, &space);
         out.push_rsp.lacks_room = !space.room;

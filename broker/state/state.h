@@ -142,8 +142,8 @@ dl_pos_t state_log_begin(const struct state *s);
 dl_pos_t state_older_than(const struct state *s, uint64_t store_ms, uint64_t now_ms);
 /* Returns the position of a message that is at most ten minutes older than the newest, or 0. */
 dl_pos_t state_last_messages(const struct state *s);
-/* When the oldest message in the log was stored: exact until the log forgets something, then within ten minutes. 0:
- * there never was one. */
+/* When the oldest message in the log was stored. That is exact until the log forgets something. Afterwards it is up to
+ * ten minutes late, so that no deleted message is newer, and may lie in the future. 0: there never was one. */
 uint64_t state_earliest_ms(const struct state *s);
 /* Clear away a piece of the index of messages that the log has forgotten. True: there is more to do. */
 bool state_tidy(struct state *s);

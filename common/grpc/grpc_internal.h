@@ -100,7 +100,7 @@ struct grpc_connection {
     uint32_t pack_after_ms;
     bool recently_used;
     size_t flushed_bytes; /* The last flush has written so much DATA. */
-    /* It runs while that is GRPC_FLUSH_MAX_BYTES or more, and no flush is done until then. */
+    /* A flush that reaches GRPC_FLUSH_MAX_BYTES starts this timer. No other flush is done before it fires. */
     struct timer flush_timer;
     struct wr gathered; /* During a flush, small frames are collected here for one write. */
     struct timer ping_timer;

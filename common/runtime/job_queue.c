@@ -19,7 +19,8 @@ struct job_queue {
     struct lane *lanes;
     STAILQ_HEAD(, lane) rotation; /* The first job of the first lane is the current one. */
     bool is_ready;                /* That job needs no more steps. */
-    size_t owed_bytes; /* The finished jobs have handled so much, less JOB_TURN_BYTES for each turn. */
+    /* A finished job adds its bytes, and each turn takes JOB_TURN_BYTES off. No job runs while that much is left. */
+    size_t debt_bytes;
     struct piecework work;
     struct timer resume; /* While there is a job, either this or `work` is pending. */
 };
@@ -59,9 +60,9 @@ static size_t finish_current(struct job_queue *queue)
 static void on_resume(void *arg)
 {
     struct job_queue *queue = arg;
-    queue->owed_bytes -= MIN(queue->owed_bytes, JOB_TURN_BYTES);
+    queue->debt_bytes -= MIN(queue->debt_bytes, JOB_TURN_BYTES);
     while (queue->lanes && !queue->work.waits) {
-        if (queue->owed_bytes >= JOB_TURN_BYTES) {
+        if (queue->debt_bytes >= JOB_TURN_BYTES) {
             timer_start(&queue->resume, 0);
             return;
         }
@@ -74,7 +75,7 @@ static void on_resume(void *arg)
             timer_start(&queue->resume, 1);
             return;
         }
-        queue->owed_bytes += JOB_MIN_BYTES + finish_current(queue);
+        queue->debt_bytes += JOB_MIN_BYTES + finish_current(queue);
     }
 }
 

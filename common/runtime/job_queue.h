@@ -11,10 +11,10 @@
 #include "common/base/bytes.h"
 #include "common/runtime/pieces.h"
 
-#define JOB_STEP_BYTES (128u << 10) /* A step handles about so much. */
-#define JOB_TURN_BYTES \
-    (512u << 10) /* A job that handles several times this holds up the next for as many turns. */
-#define JOB_MIN_BYTES (2u << 10) /* Each job counts as so much more. */
+#define JOB_STEP_BYTES (128u << 10) /* A step handles about so many bytes. */
+/* Jobs are finished at about so many bytes for each turn of the loop. After a larger job, the next one waits. */
+#define JOB_TURN_BYTES (512u << 10)
+#define JOB_MIN_BYTES  (2u << 10) /* This is the fixed cost of a job, which is added to its bytes. */
 
 struct long_job;
 struct long_job_ops {

@@ -30,8 +30,7 @@ struct held {
     uint64_t until_ms;                               /* loop time, at most HOLD_LONGEST_MS from now */
     struct client_handle handle;                     /* of its client, if that is connected to this replica */
     size_t bytes;                                    /* memory it takes */
-    /* hold_add_filtered begins it at the queue's end. Before a wake it is moved over the messages that
-     * the filter is known to drop. */
+    /* After a wake, the filter is known to drop all messages from hold_add_filtered's `end` to just before this. */
     uint64_t unmatched_to;
     bool has_left; /* See hold_on_leave. */
     /* private */

@@ -78,8 +78,8 @@ struct readers {
     struct wildcards *wildcards;
     struct change *changes;
     struct timer start_changes;
-    TAILQ_HEAD(, change)
-    new_changes; /* Their work is started from that timer, because apply may be running. */
+    /* Their work is started from a timer, because apply may be running. */
+    TAILQ_HEAD(, change) new_changes;
     LIST_HEAD(hint_list, hint) by_attempt[ATTEMPT_BUCKETS];
     uint32_t serial;
     dl_term_t term;    /* The readers were made in this term. */

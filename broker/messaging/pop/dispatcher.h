@@ -56,8 +56,8 @@ static inline uint32_t pop_class(const struct pop *pop)
 struct dispatcher {
     /* It comes first, because hold.c gives it back. While a pop waits, it is added or `has_news` is set. */
     struct watch watch;
-    struct filter
-        *watched; /* The watch has this filter, of which the dispatcher is an owner. It may be NULL. */
+    /* The filter of `watch`, or NULL. The dispatcher is one of its owners. */
+    struct filter *watched;
     /* For a filter that is not indexed by tags, these are the ends of the queues when the watch was added. */
     uint64_t *watched_from;
     uint32_t watched_queues;

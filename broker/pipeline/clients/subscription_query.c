@@ -51,7 +51,7 @@ static void register_subscriptions(const struct query *q, const struct json *lis
 }
 
 /* With an interval or a lower threshold, the consumer would get ahead of the pace that its owner has set. With batches,
- * its listener would get larger ones. A setting that is not told counts as such. */
+ * its listener would get larger ones. A consumer that does not tell one of these settings gets no large pulls. */
 static bool takes_large_pulls(const struct json *properties)
 {
     static const struct {

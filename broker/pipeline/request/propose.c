@@ -5,7 +5,7 @@
  * refuses at once is still reported from the next turn of the loop: its caller is not prepared for less.
  *
  *   a send ---> held --- the window has room ---> log
- *                '-- a later entry must not pass it, or it has waited for HOLD_MAX_MS --.
+ *                '-- a later entry must not pass it, or it has waited for HELD_MAX_MS --.
  *   another entry ------------------------------------------------------------------> due --- room ---> log
  *
  * No queued send enters the log after an earlier one has failed: when one fails, all that are queued fail with it.
@@ -29,8 +29,8 @@
 #define SHARED_MAX_BYTES (8u * 1024)
 /* The window applies for so long after a lease was proposed. Without such a consumer it could only cost throughput. */
 #define WINDOW_MS 60000U
-/* It limits a send's wait for the window, so that half of its time is left for the commit. */
-#define HOLD_MAX_MS (PROPOSAL_TIMEOUT_MS / 2)
+/* This limits a send's wait for the window, so that half of its time is left for the commit. */
+#define HELD_MAX_MS (PROPOSAL_TIMEOUT_MS / 2)
 
 TAILQ_HEAD(proposal_list, proposal);
 STAILQ_HEAD(proposal_queue, proposal);
@@ -181,7 +181,7 @@ static void fail_queued(struct proposals *ps, int err)
     }
 }
 
-/* Sends that overflow proposalsMaxBytes may be refused, so the window yields when the queue could not double. */
+/* Sends beyond proposalsMaxBytes may be refused, so the window lets all go when they take half of the room. */
 static void yield_if_crowded(struct proposals *ps)
 {
     if (ps->queued_bytes > 0 && !proposals_have_room(ps, CMD_MESSAGES, ps->queued_bytes))
@@ -226,7 +226,7 @@ static void on_check(void *arg)
 {
     struct proposals *ps = arg;
     uint64_t now_ms = loop_now_ms(ps->loop);
-    release_held(ps, now_ms + PROPOSAL_TIMEOUT_MS - HOLD_MAX_MS);
+    release_held(ps, now_ms + PROPOSAL_TIMEOUT_MS - HELD_MAX_MS);
     struct proposal *p;
     while ((p = TAILQ_FIRST(&ps->waiting)) && now_ms >= p->deadline_ms) {
         if (p->place != PROPOSAL_IN_LOG) {

@@ -18,9 +18,10 @@
 #define SEND_WINDOW_REQUEST_WEIGHT (8U * 1024)
 /* The lowest limit. It admits about 340 sends of 1 KiB, or 40 batches of 64 KiB. */
 #define SEND_WINDOW_MIN_WEIGHT (UINT64_C(3) * 1024 * 1024)
-#define SEND_WINDOW_GAIN       3U
-#define SEND_WINDOW_PROBES \
-    4U /* A busy processor only adds latency, so the lowest of so many probes counts. */
+/* The commit of a full window may take so many times as long as that of a lone entry. */
+#define SEND_WINDOW_GAIN 3U
+/* A busy processor only adds latency, so the lowest of so many probes counts. */
+#define SEND_WINDOW_PROBES 4U
 
 /* All zero is an empty window. */
 struct send_window {

@@ -14,7 +14,7 @@ struct gzip_send {
     struct call *call;
     void (*next)(struct call *call);
     size_t plain_count;          /* So many messages are done. */
-    struct inflation *inflation; /* It is that of the next one, or NULL. */
+    struct inflation *inflation; /* The next one is partly inflated, or this is NULL. */
     size_t max_bytes, inflated_bytes;
     int rc;
 };

@@ -32,7 +32,7 @@ struct rewrite {
     int32_t reconsume_max;
     size_t max_bytes;
     uint32_t read_bytes;         /* So much of result.messages is done. */
-    struct inflation *inflation; /* It is that of the next message, or NULL. */
+    struct inflation *inflation; /* The next message is partly inflated, or this is NULL. */
     struct bld out;
     bool is_refused;
 };

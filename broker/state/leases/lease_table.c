@@ -35,8 +35,8 @@ static struct key page_key(const struct lease_queue_rec *q, uint64_t page)
 
 /* ---- queues ---- */
 
-#define SCANNED_QUEUES_MAX \
-    16u /* Passing so many queues of a topic costs less than making and hashing a key. */
+/* Scanning so many queues of a topic costs less than making and hashing a key. */
+#define SCANNED_QUEUES_MAX 16u
 
 struct lease_queue_rec *lease_table_find(const struct state *s, const struct topic_rec *t, struct str group,
                                          uint32_t queue_id)

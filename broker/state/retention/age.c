@@ -93,7 +93,7 @@ uint64_t state_earliest_ms(const struct state *s)
     struct due mark;
     if (timeline_first(&s->age.marks, &mark, 1) == 0)
         return 0;
-    /* The newest mark stays when its place is deleted. Messages may then be gone up to the time of the next one. */
+    /* The newest mark outlives its message. All that was stored before the next mark was due may then be deleted. */
     return mark.position + (mark.due_ms < s->kept_from ? MARK_MS : 0);
 }
 

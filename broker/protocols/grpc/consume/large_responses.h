@@ -9,8 +9,8 @@
 
 #include "broker/protocols/grpc/consume/stream.h"
 
-#define LARGE_RESPONSES_QUEUED_MAX \
-    (4u << 20) /* While network threads have so much to encode, the next one waits. */
+/* While the network threads have so many bytes to encode, the next large response waits. */
+#define LARGE_RESPONSES_QUEUED_MAX (4u << 20)
 
 /* Calls `done` once, in a later turn, with the result of stream_end. The call and `source` must live so long. */
 void large_responses_add(struct call *call, const struct receipt *source, bool is_lite,

@@ -3,9 +3,9 @@
 
 #include "broker/protocols/grpc/consume/internal.h"
 
-/* Go's SDK drops all assignments when it cannot ask for them. The session's type is no help, because a client that has
- * just reconnected may ask before it has sent its settings. */
-static bool is_entitled(struct call *call, struct str group_name)
+/* Only Java gains from a spare: Go's SDK drops all assignments when it cannot ask for them. The session's client type
+ * is not checked, because a client that has just reconnected may ask before it has sent its settings. */
+static bool gets_spare(struct call *call, struct str group_name)
 {
     const struct front *front = call->gateway->front;
     if (front->stopped || call->session->ended || call->session->language != LANG_JAVA)
@@ -17,7 +17,7 @@ static bool is_entitled(struct call *call, struct str group_name)
            loop_now_ms(front->loop) < consumer_of(call->session)->active_ms + SPARE_IDLE_MS;
 }
 
-/* Returns NULL unless `own` is one of several addresses. */
+/* Returns the endpoints without `own`, or NULL unless that is one of several. */
 static Mq__Endpoints *without(struct arena *arena, const Mq__Endpoints *all, const Mq__Address *own)
 {
     Mq__Endpoints *others = arena_message(arena, &mq__endpoints__descriptor);
@@ -29,11 +29,11 @@ static Mq__Endpoints *without(struct arena *arena, const Mq__Endpoints *all, con
     return others->n_addresses > 0 && others->n_addresses < all->n_addresses ? others : NULL;
 }
 
-/* The question comes over the connection of the usual assignments, so they are served here. With several broker groups,
- * the SDK asks them in turn, and none knows which replicas serve it in the others. */
+/* QueryAssignment uses the connection of the usual assignments, so this is the replica that the spare must avoid. That
+ * fails with several broker groups: the SDK asks them in turn, and none knows which replica it uses in the others. */
 Mq__Broker *spare_broker(struct call *call, const struct route *route, struct str group_name)
 {
-    if (route->count != 1 || !route->own_address || !is_entitled(call, group_name))
+    if (route->count != 1 || !route->own_address || !gets_spare(call, group_name))
         return NULL;
     Mq__Broker *spare = arena_new(&call->arena, 1, sizeof *spare);
     *spare = *route->groups[0].broker;

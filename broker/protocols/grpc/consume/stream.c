@@ -27,9 +27,9 @@ struct stream {
     struct call *call;
     struct receipt common; /* What the receipts of its messages share. */
     bool is_lite;
-    bool is_small;               /* It is given up if its bodies exceed STREAM_SMALL_BYTES. */
-    struct rd left;              /* These stored messages have no item yet. */
-    struct inflation *inflation; /* It is that of the first of them, or NULL. */
+    bool is_small;  /* stream_deliver writes it at once, or gives up beyond STREAM_SMALL_BYTES. */
+    struct rd left; /* These stored messages have no item yet. */
+    struct inflation *inflation; /* The first of them is partly inflated, or this is NULL. */
     struct item {
         struct str lite_topic;
         uint64_t offset;
@@ -63,7 +63,7 @@ bool stream_write_timestamp(struct call *call)
 
 /* ---- messages ---- */
 
-/* Node's SDK expects a decimal CRC-32. */
+/* Node's SDK expects a decimal CRC-32, so it gets an MD5, as unknown SDKs do. */
 static enum crc_form crc_form_of(const struct session *session)
 {
     int32_t sdk = session->language;
@@ -225,7 +225,7 @@ static void init(struct stream *s, struct call *call, const struct receipt *sour
     s->common.handle.fifo = result->fifo;
 }
 
-/* Makes the items. Returns false if examine does. */
+/* Adds an item for each stored message. Returns false if the work has run out, or a small stream proves large. */
 static bool add_items(struct stream *s, int64_t work_bytes)
 {
     s->has_failed = s->call->session->ended || s->call->cancelled;

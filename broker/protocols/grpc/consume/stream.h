@@ -10,8 +10,8 @@
 
 #include "broker/protocols/grpc/consume/receipt.h"
 
-#define STREAM_SMALL_BYTES \
-    (512u << 10) /* A response with more stored or inflated bytes is written in steps. */
+/* A response with more stored or inflated bytes is written in steps; see large_responses.h. */
+#define STREAM_SMALL_BYTES (512u << 10)
 
 /* These two write one element of the stream. They return false if the client will not get it. */
 bool stream_write_status(struct call *call, Mq__Status *status);

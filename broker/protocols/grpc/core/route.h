@@ -30,8 +30,8 @@ struct route {
     uint32_t count;
     bool is_template; /* The topic does not exist yet. */
     bool is_complete; /* Every broker group has said whether it has the topic. */
-    const Mq__Address
-        *own_address; /* It stands for this replica in its group's endpoints, and may be NULL. */
+    /* This replica's address, as the endpoints of its group list it. It may be NULL. */
+    const Mq__Address *own_address;
     /* The same route with the write queues that an ordered topic has on groups that are down, or NULL. */
     const struct route *with_absent;
 };
