@@ -33,7 +33,8 @@ enum handle_verdict {
 struct run {
     struct ack *ack;
     uint32_t queue_id, count;
-    uint32_t home_uid; /* See struct lookup. */
+    uint32_t home_uid;             /* See struct lookup. */
+    struct dispatcher *lingers_in; /* It counts these acks until their commit. It may be NULL. */
 };
 
 /* One handle of a request. */
@@ -247,6 +248,10 @@ static void on_run_decided(void *arg, const struct steps_result *result)
 {
     struct run *run = arg;
     struct ack *ack = run->ack;
+    if (run->lingers_in) {
+        run->lingers_in->lingering_acks -= run->count;
+        run->lingers_in->users--;
+    }
     if (result->outcomes)
         judge_run(run, result);
     else if (is_lost(ack->request, result->err))
@@ -259,7 +264,7 @@ static void on_run_decided(void *arg, const struct steps_result *result)
 static struct run *run_new(struct ack *ack, const struct lookup *queue, uint32_t first, uint32_t count)
 {
     ack->undecided_runs++;
-    ack->results[first].run = (struct run){ack, queue->queue_id, count, queue->home_uid};
+    ack->results[first].run = (struct run){ack, queue->queue_id, count, queue->home_uid, NULL};
     return &ack->results[first].run;
 }
 
@@ -277,10 +282,14 @@ static void queue_run(struct ack *ack, const struct pop_batch_ack *acks, const s
                               .pop_ms = first->handle.pop_time_ms};
     uint32_t topic_uid = queue->topic->uid;
     struct run *run = run_new(ack, queue, end - count, count);
-    if (ack->may_linger)
-        steps_add_lingering(ack->pops->steps, first->group, topic_uid, &step, on_run_decided, run);
-    else
+    if (!ack->may_linger) {
         steps_add(ack->pops->steps, first->group, topic_uid, &step, 1, on_run_decided, run);
+        return;
+    }
+    run->lingers_in = dispatcher_get(ack->pops, first->group, queue->topic);
+    run->lingers_in->lingering_acks += count;
+    run->lingers_in->users++;
+    steps_add_lingering(ack->pops->steps, first->group, topic_uid, &step, on_run_decided, run);
 }
 
 static bool follows(const struct pop_batch_ack *a, const struct pop_batch_ack *b)

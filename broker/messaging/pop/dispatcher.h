@@ -40,6 +40,7 @@ struct pop {
     bool is_order_imposed;  /* It is FIFO only because of its topic. */
     /* Its consumer may work on a batch in parallel, so a FIFO batch has at most one message of each key. */
     bool is_one_per_key;
+    bool may_grow; /* See pop_request. */
     bool has_waited;
     bool has_visited_retries; /* It has been there since it last waited. */
     bool was_woken;           /* Its current round was begun because there seemed to be work. */
@@ -70,14 +71,16 @@ struct dispatcher {
     struct claims claims;
     struct group_filters *filters; /* It is one of their holders. */
     uint32_t users;                /* Its pops, rounds and dead letters keep it alive. */
-    uint32_t late_loads;           /* So many loads from the archive have outlasted their rounds. */
-    uint32_t rotation;             /* The next round begins at this queue. */
-    uint64_t checked_ms;           /* It is the lease time at which the waiting pops last found nothing. */
-    bool has_news;                 /* The waiting pops may find something. */
-    bool is_ready;                 /* It is in the `ready` of its siblings. */
-    bool is_paused;                /* It serves nobody until its timer fires. */
-    bool is_backing_off;           /* It serves only `arrived` until its timer fires. */
-    bool is_building;              /* A round waits for the disk or for an SQL filter. */
+    uint32_t lingering_acks; /* So many of its leases have an ack of Java's that is not yet committed. */
+    uint32_t late_loads;     /* So many loads from the archive have outlasted their rounds. */
+    uint32_t rotation;       /* The next round begins at this queue. */
+    uint64_t checked_ms;     /* It is the lease time at which the waiting pops last found nothing. */
+    bool has_news;           /* The waiting pops may find something. */
+    bool is_behind;          /* Its last round has left messages. */
+    bool is_ready;           /* It is in the `ready` of its siblings. */
+    bool is_paused;          /* It serves nobody until its timer fires. */
+    bool is_backing_off;     /* It serves only `arrived` until its timer fires. */
+    bool is_building;        /* A round waits for the disk or for an SQL filter. */
     /* These are cached from policy.h, with the sum of the table versions that they were read from. */
     bool is_ordered, is_fifo_topic;
     bool is_marked_ordered; /* See first_use_keeps_order. */
@@ -102,6 +105,7 @@ struct pops {
     struct gather *gather;
     const struct group_progress *group_progress;
     struct reader_tracker *reader_tracker;
+    struct subscription_queries *subscription_queries;
     struct steps *steps;
     struct pool single_acks; /* It has the records of requests that acknowledge one message. */
     struct topic_dispatchers *topics;

@@ -15,6 +15,7 @@
 #include "broker/pipeline/admission/admission.h"
 #include "broker/pipeline/clients/clients.h"
 #include "broker/pipeline/clients/start_tracker.h"
+#include "broker/pipeline/clients/subscription_query.h"
 #include "broker/pipeline/context/counters.h"
 #include "broker/pipeline/creation/create.h"
 #include "broker/pipeline/dev/first_use.h"
@@ -35,6 +36,8 @@
 #define OVERDUE_MS \
     50u /* A queue's overdue lease hides its later ones from the timer, which then runs so often. */
 #define IDLE_SLOTS 64u
+/* Java's consumer pops again while it holds no more than its threshold. */
+#define JAVA_HELD_MAX (JAVA_POP_THRESHOLD + POP_MESSAGES_MAX)
 
 /* Returns false, and refuses the request, if the group may not read this queue. The group and topic may be NULL. */
 static bool is_allowed(const struct front *f, const struct reply_to *to, const struct group *group,
@@ -163,6 +166,7 @@ static void on_round_built(struct round *round)
 {
     struct dispatcher *d = round->pop->dispatcher;
     d->is_building = false;
+    d->is_behind = round->remaining > 0;
     if (round->step_count == 0 && round->pop->was_woken)
         dispatcher_back_off(d, round->pop->filter_id);
     round->pop->was_woken = false;
@@ -194,6 +198,18 @@ static void follow_topic_order(struct pop *pop)
     }
 }
 
+/* Java's consumer has one pop in flight, so it gets one batch for each commit. A larger batch must not make it hold
+ * more than its own flow control allows: behind a slow listener, their leases would expire. */
+static uint32_t grown_count(const struct pop *pop)
+{
+    const struct dispatcher *d = pop->dispatcher;
+    if (pop->fifo || !d->is_behind ||
+        !subscription_query_takes_large_pulls(d->pops->subscription_queries, pop->request, d->group))
+        return POP_MESSAGES_MAX;
+    uint64_t room = JAVA_HELD_MAX - MIN(JAVA_HELD_MAX, view_held(d));
+    return (uint32_t)MIN(MAX(room, POP_MESSAGES_MAX), JAVA_HELD_MAX / 2);
+}
+
 /* Retries come before the messages of the topic itself. */
 static void start_round(struct pop *pop)
 {
@@ -216,6 +232,8 @@ static void start_round(struct pop *pop)
     }
     if (pop->filter)
         dispatcher_watch(d);
+    if (pop->may_grow)
+        pop->count_max = grown_count(pop);
     d->is_building = true;
     round_start(pop, goes_by_priority(pop), on_round_built);
 }
@@ -358,6 +376,7 @@ static struct pop *pop_new(struct pops *pops, const struct request *req, const s
         .client_retry_limit = request->client_retry_limit,
         .attempt_id = attempt_id_of(request->attempt_id),
         .fifo = fifo,
+        .may_grow = request->may_grow,
         .is_one_per_key = request->is_one_per_key,
         .leaves_order_open = request->kind == POP_TAKE && request->order == POP_ORDER_OF_GROUP,
         .from_first = request->from_first};
@@ -468,7 +487,8 @@ void pop_note_subscription(struct pops *pops, const struct pop_subscription *s)
 
 struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *pulls, struct recent *recent,
                       struct hold *hold, struct filters *filters, struct rng *rng, struct gather *gather,
-                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker)
+                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker,
+                      struct subscription_queries *subscription_queries)
 {
     struct pops *pops = mem_new(1, sizeof *pops);
     pops->f = f;
@@ -481,6 +501,7 @@ struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *
     pops->gather = gather;
     pops->group_progress = group_progress;
     pops->reader_tracker = reader_tracker;
+    pops->subscription_queries = subscription_queries;
     pops->steps = steps_new(f);
     TAILQ_INIT(&pops->ready);
     timer_init(&pops->turn, f->loop, on_turn, pops);

@@ -23,6 +23,7 @@ struct pulls;
 struct reader_tracker;
 struct recent;
 struct rng;
+struct subscription_queries;
 
 enum pop_kind {
     POP_TAKE,   /* It leases messages. */
@@ -62,7 +63,8 @@ struct pop_request {
     enum pop_order order;
     bool is_one_per_key; /* A FIFO batch has at most one message of each key. */
     bool is_bulk;        /* count_max may be up to POP_BULK_MAX. */
-    bool from_first;     /* A group without an offset begins at the first message, not at the end. */
+    bool may_grow;   /* It asks as Java's push consumer does by default, and may get more than count_max. */
+    bool from_first; /* A group without an offset begins at the first message, not at the end. */
     /* A group that consumes lite topics gets RC_ILLEGAL_OPERATION. The replica of a gRPC client may not know it yet. */
     bool refuses_lite_group;
     void (*done)(struct pending *p, const struct pop_result *result);
@@ -91,7 +93,8 @@ void pop_note_subscription(struct pops *pops, const struct pop_subscription *s);
 
 struct pops *pops_new(const struct front *f, struct flows *flows, struct pulls *pulls, struct recent *recent,
                       struct hold *hold, struct filters *filters, struct rng *rng, struct gather *gather,
-                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker);
+                      const struct group_progress *group_progress, struct reader_tracker *reader_tracker,
+                      struct subscription_queries *subscription_queries);
 /* Call it after front.stopped is set: requests that are neither held nor proposed are answered. */
 void pops_stop(struct pops *pops);
 /* Call it after the proposals and the hold have been freed. */

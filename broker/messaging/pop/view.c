@@ -105,3 +105,20 @@ bool view_has_work(const struct pop *pop, const struct topic *t, uint64_t time_m
     }
     return false;
 }
+
+static uint64_t count_leases(const struct dispatcher *d, const struct topic *t)
+{
+    uint64_t count = 0;
+    for (uint32_t id = 0; t && id < t->queue_count; id++) {
+        const struct lease_queue *leases = state_lease_queue(d->pops->f->state, d->group, t, id);
+        count += leases ? leases->count : 0;
+    }
+    return count;
+}
+
+uint64_t view_held(const struct dispatcher *d)
+{
+    uint64_t leased = count_leases(d, dispatcher_topic(d));
+    return leased - MIN(leased, d->lingering_acks) +
+           count_leases(d, retries_topic(d->pops->f->state, d->group));
+}

@@ -41,4 +41,7 @@ uint32_t view_due(const struct pop *pop, const struct view *view, uint64_t time_
 /* Returns true if a round for this pop would find something to do. It reads no message, so filters do not count. */
 bool view_has_work(const struct pop *pop, const struct topic *t, uint64_t time_ms);
 
+/* Returns how many messages the consumers of this dispatcher can hold unacknowledged. It may be too high. */
+uint64_t view_held(const struct dispatcher *d);
+
 #endif

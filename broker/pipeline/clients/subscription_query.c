@@ -70,7 +70,9 @@ static bool takes_large_pulls(const struct json *properties)
             value > defaults[i].max)
             return false;
     }
-    return true;
+    int64_t pop_threshold; /* Clients before 5.0 cannot pop, and have none. */
+    return !str_to_i64(json_get_str(properties, "popThresholdForQueue"), &pop_threshold) ||
+           pop_threshold >= JAVA_POP_THRESHOLD;
 }
 
 static void read_response(const struct query *q, struct str body, struct client_settings *told)

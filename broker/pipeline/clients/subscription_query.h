@@ -32,6 +32,7 @@ struct pushes;
 #define MISSING_OFFSET_MS       20000u
 #define JAVA_DEFAULT_PULL_COUNT 32u  /* This is the default of pullBatchSize. */
 #define JAVA_LARGE_PULL_COUNT   256u /* So many messages go to a consumer that takes large pulls. */
+#define JAVA_POP_THRESHOLD      96u  /* This is the default of popThresholdForQueue. */
 
 struct subscription_queries *subscription_queries_new(const struct front *f, struct pushes *pushes);
 
@@ -44,7 +45,7 @@ bool subscription_query_start(struct subscription_queries *all, const struct req
  * Returns false if the pop was taken over to ask for that; it then starts over like a pull. */
 bool subscription_query_retry_limit(struct subscription_queries *all, const struct request *pop,
                                     struct str group, int32_t *times);
-/* Returns true if the sender of this pull is a Java push consumer that has lately told settings with which it neither
+/* Returns true if the sender of this pull or pop is a Java push consumer that has lately told settings with which it neither
  * paces itself nor has batches. It is asked if need be, but the pull does not wait for that. */
 bool subscription_query_takes_large_pulls(struct subscription_queries *all, const struct pending *pull,
                                           struct str group);

@@ -49,8 +49,9 @@ static bool list_offsets(const struct buf *body, struct offset_lists *lists)
     struct message messages[POP_MESSAGES_MAX];
     uint32_t count = 0;
     for (uint32_t at = 0; at < body->len; at += messages[count++].total_size) {
-        ENSURE(count < POP_MESSAGES_MAX &&
-               message_decode(body->data + at, body->len - at, false, &messages[count]) == 0);
+        if (count == POP_MESSAGES_MAX) /* The header has no room for more. */
+            return false;
+        ENSURE(message_decode(body->data + at, body->len - at, false, &messages[count]) == 0);
         if (message_property(messages[count].properties, PROP_POP_HANDLE).len > 0)
             return false;
     }
@@ -222,6 +223,8 @@ void handle_pop(struct request *req)
     request.refuses_lite_group = remoting_bool_or(cmd, FIELD_GRPC, false);
     /* RocketMQ's remoting clients build their receipt handles from the offset lists. A gRPC listener does not. */
     bool needs_lists = !request.is_bulk && !request.refuses_lite_group;
+    request.may_grow = needs_lists && cmd->language == LANG_JAVA &&
+                       remoting_i64_or(cmd, "maxMsgNums", 0) == POP_MESSAGES_MAX;
     request.done = answer_without_lists;
     if (needs_lists)
         request.done = pop_is_in_namespace(cmd) ? answer_in_namespace : answer_with_lists;
