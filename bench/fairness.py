@@ -6,6 +6,7 @@ With BEFORE, the programs in that folder are measured too. FAIRNESS_PAIRS choose
 import json
 import os
 import re
+import socket
 import statistics
 import struct
 import subprocess
@@ -116,6 +117,7 @@ def pop_rate(group: Group) -> float:
     pop = queue | {"maxMsgNums": BATCH, "invisibleTime": 60000, "pollTime": 1000, "initMode": 0, "order": "false"}
     count, begin = 0, time.monotonic()
     with closing(brokers.Client(group.port)) as client:
+        client.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, True)  # Otherwise the pop waits for the acks.
         while time.monotonic() < begin + RUN_SECONDS:
             client.send(POP, pop | {"bornTime": int(time.time() * 1000)})
             while True:
