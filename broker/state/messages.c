@@ -8,6 +8,10 @@
 #include "broker/state/prefetch.h"
 #include "common/protocol/copies.h"
 
+#define PREFETCH_AHEAD   8U /* messages */
+#define PREFETCH_LINES   3U
+#define CACHE_LINE_BYTES 64U
+
 /* What is kept of a state_result for one send. */
 struct shared_result {
     uint64_t queue_offset, position;
@@ -41,14 +45,24 @@ static struct str cut_message(struct str *rest)
     return message;
 }
 
+/* Each header tells where the next one is, so they would miss the processor's cache one after another. The messages
+ * of a batch usually have about the same size. */
+static void prefetch_header(struct str messages, size_t at)
+{
+    for (size_t line = 0; line < PREFETCH_LINES && at < messages.len; line++, at += CACHE_LINE_BYTES)
+        __builtin_prefetch(messages.p + at);
+}
+
 /* Returns a summary of each message, which the caller frees; NULL unless all are well formed and for one queue.
  * Here and below, `flatten` inlines the work for each message, and `noinline` keeps rarer work out of it. */
 __attribute__((flatten, noinline)) static struct message_summary *summarize_batch(const struct state *s,
                                                                                   struct str messages)
 {
     size_t count = 0;
-    for (struct str rest = messages; rest.len > 0; count++)
-        (void)cut_message(&rest);
+    for (struct str rest = messages; rest.len > 0; count++) {
+        size_t size = cut_message(&rest).len;
+        prefetch_header(rest, size * PREFETCH_AHEAD);
+    }
     struct message_summary *all = mem_resize(NULL, count, sizeof *all);
     const uint8_t *data = (const uint8_t *)messages.p, *end = data + messages.len;
     for (struct message_summary *m = all; data < end; data += m++->total_size) {
