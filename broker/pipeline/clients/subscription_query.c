@@ -75,12 +75,13 @@ static bool takes_large_pulls(const struct json *properties)
            pop_threshold >= JAVA_POP_THRESHOLD;
 }
 
-static void read_response(const struct query *q, struct str body, struct client_settings *told)
+/* Returns false if the body is malformed. */
+static bool read_response(const struct query *q, struct str body, struct client_settings *told)
 {
     struct json_doc *doc;
     struct err err;
     if (json_parse(body, RESPONSE_NODES_MAX, &doc, &err) != 0)
-        return;
+        return false;
     const struct json *list = json_get(json_root(doc), "subscriptionSet");
     if (list && list->first && q->count > 0)
         register_subscriptions(q, list);
@@ -90,6 +91,7 @@ static void read_response(const struct query *q, struct str body, struct client_
     told->retry_limit = told->has_retry_limit ? (int32_t)MIN(limit, INT32_MAX) : 0;
     told->takes_large_pulls = takes_large_pulls(properties);
     json_free(doc);
+    return true;
 }
 
 /* `response` is NULL if none has come. */
@@ -97,14 +99,14 @@ static void finish(const struct query *q, const struct remoting_cmd *response)
 {
     const struct front *f = q->all->f;
     struct client_settings told = {.handle_id = q->key.handle_id};
-    if (response && response->code == RC_SUCCESS)
-        read_response(q, response->body, &told);
+    bool has_told = response && response->code == RC_SUCCESS && read_response(q, response->body, &told);
     struct client_settings *settings =
         clients_settings(f->clients, str_of(q->key.group), str_of(q->client_id));
     if (!settings)
         return;
     told.spared_until_ms = settings->spared_until_ms;
-    if (response)
+    /* A failure must not make the broker forget a retry limit, beyond which the consumer drops messages. */
+    if (has_told || (response && settings->handle_id != told.handle_id))
         *settings = told;
     settings->takes_large_pulls = told.takes_large_pulls;
     settings->asked_ms = loop_now_ms(f->loop);

@@ -45,8 +45,8 @@ bool subscription_query_start(struct subscription_queries *all, const struct req
  * Returns false if the pop was taken over to ask for that; it then starts over like a pull. */
 bool subscription_query_retry_limit(struct subscription_queries *all, const struct request *pop,
                                     struct str group, int32_t *times);
-/* Returns true if the sender of this pull or pop is a Java push consumer that has lately told settings with which it neither
- * paces itself nor has batches. It is asked if need be, but the pull does not wait for that. */
+/* Returns true if the sender of this pull or pop is a Java push consumer that has lately told settings with which it
+ * neither paces itself nor has batches. It is asked if need be, but the request does not wait for that. */
 bool subscription_query_takes_large_pulls(struct subscription_queries *all, const struct pending *pull,
                                           struct str group);
 /* The sender of this pull has no offset for its queue in memory. */

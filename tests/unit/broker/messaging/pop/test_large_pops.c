@@ -2,6 +2,7 @@
 #define RIG_MODULES \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
 #include "broker/pipeline/clients/push.h"
+#include "broker/pipeline/clients/subscription_query.h"
 #include "common/protocol/pop.h"
 #include "tests/unit/broker/messaging/consume/consume_rig.h"
 
@@ -36,6 +37,13 @@ static uint32_t count_popped()
     return count_answered();
 }
 
+static void respond(int32_t code, const char *body)
+{
+    struct remoting_cmd response = {
+        .code = code, .opaque = decoded(connections[1].last)->opaque, .body = str_of(body)};
+    pushes_on_response(rig.m.pushes, &(struct request){.cmd = &response, .handle.id = 1});
+}
+
 /* The consumer tells these settings, and then holds the first 32 messages. */
 static void begin_with(const char *settings)
 {
@@ -44,9 +52,7 @@ static void begin_with(const char *settings)
     store_messages("T", 0, 300, "");
     ask_pop("32");
     rig_settle();
-    struct remoting_cmd response = {.opaque = decoded(connections[1].last)->opaque,
-                                    .body = str_of(formatted("{properties:{%s}}", settings))};
-    pushes_on_response(rig.m.pushes, &(struct request){.cmd = &response, .handle.id = 1});
+    respond(RC_SUCCESS, formatted("{properties:{%s}}", settings));
     ck_assert_uint_eq(count_answered(), 32);
     first_pop_ms = (uint64_t)rig_number(ASKED, "popTime");
 }
@@ -108,6 +114,20 @@ START_TEST(other_pops_get_what_they_ask_for)
 }
 END_TEST
 
+/* The consumer is asked again while it gets large pops. With _i = 1, its answer is malformed. */
+START_TEST(a_failed_question_ends_large_pops_and_keeps_the_retry_limit)
+{
+    begin_with(SETTINGS("0", "96") ",maxReconsumeTimes:\"3\"");
+    send_acks(32);
+    skip_ms(LARGE_PULLS_VALID_MS / 2);
+    ck_assert_uint_eq(count_popped(), 64);
+    ck_assert_uint_eq(connections[1].received, 2);
+    respond(_i == 0 ? RC_SYSTEM_ERROR : RC_SUCCESS, "{");
+    const struct client_settings *settings = clients_settings(rig.f.clients, STR("g"), STR("c"));
+    ck_assert(!settings->takes_large_pulls && settings->has_retry_limit && settings->retry_limit == 3);
+}
+END_TEST
+
 int main()
 {
     Suite *suite = suite_create("pop/large");
@@ -116,5 +136,6 @@ int main()
     tcase_add_test(tc, a_slow_listener_holds_no_more_than_128_messages);
     tcase_add_loop_test(tc, each_ack_makes_room_for_one_more, 0, 2);
     tcase_add_test(tc, other_pops_get_what_they_ask_for);
+    tcase_add_loop_test(tc, a_failed_question_ends_large_pops_and_keeps_the_retry_limit, 0, 2);
     return run_suite(suite);
 }
