@@ -54,6 +54,7 @@ static void apply_one(struct dl_node *n, const struct dl_entry *e)
 void node_apply_run(struct dl_node *n)
 {
     dl_index_t before = n->applied;
+    uint64_t end_ms = n->applied + 1 < n->commit ? n->now_ms(n->clock_arg) + NODE_APPLY_MAX_MS : UINT64_MAX;
     n->apply_more = false;
     while (n->applied < n->commit && !n->apply_load) {
         if (n->apply_entries_left == 0 || n->apply_bytes_left == 0) {
@@ -65,6 +66,9 @@ void node_apply_run(struct dl_node *n)
             break;
         apply_one(n, &e);
         buf_unref(e.buf);
+        /* An entry's size does not tell its work: a few bytes can delete a group from every table. */
+        if (n->applied < n->commit && n->now_ms(n->clock_arg) >= end_ms)
+            n->apply_entries_left = 0;
     }
     if (n->applied == before)
         return;

@@ -25,6 +25,7 @@
 #define NODE_HELD_MAX          256u  /* messages that wait at the gate; then the oldest is dropped */
 #define NODE_APPLY_ENTRIES_MAX 4096u /* per turn; then the loop gets its turn */
 #define NODE_APPLY_BYTES_MAX   (4u * 1024 * 1024) /* per turn */
+#define NODE_APPLY_MAX_MS      10u /* A run of entries that has taken so long is the last of its turn. */
 #define NODE_LOAD_BYTES        (1u * 1024 * 1024) /* one cold load: as much as one push carries */
 #define NODE_LOAD_AGAIN_MS     1000u              /* from one that failed to the next try */
 #define NODE_STORE_IDLE_MS     5u   /* The store is idle after this long without a finished write. */

@@ -277,6 +277,33 @@ START_TEST(a_turn_applies_four_mebibytes_and_asks_for_the_next)
 }
 END_TEST
 
+static uint64_t entry_ms;
+
+static void take_time(const struct dl_entry *)
+{
+    now_ms += entry_ms;
+}
+
+START_TEST(a_turn_applies_for_ten_milliseconds_and_asks_for_the_next)
+{
+    static const struct {
+        uint64_t entry_ms;
+        dl_index_t in_a_turn;
+    } cases[] = {{3, 4}, {5, 2}, {9, 2}, {10, 1}, {500, 1}};
+    start_joined();
+    on_apply = take_time;
+    entry_ms = cases[_i].entry_ms;
+    leader_commit(1, 8);
+    for (dl_index_t applied = cases[_i].in_a_turn; applied < 8; applied += cases[_i].in_a_turn) {
+        ck_assert_uint_eq(status().applied, applied);
+        ck_assert_uint_le(wake_ms, now_ms);
+        dl_node_turn_end(node);
+        tick();
+    }
+    ck_assert(status().applied == 8 && !status().replaying);
+}
+END_TEST
+
 static void push_from_the_hook(const struct dl_entry *e)
 {
     if (e->index == 1 || e->index == 3) {
@@ -442,6 +469,7 @@ int main(void)
     tcase_add_loop_test(t, a_failed_load_is_repeated_after_a_second, 0, 2);
     tcase_add_test(t, a_follower_gets_its_rate_while_the_group_moves);
     tcase_add_loop_test(t, a_turn_applies_four_mebibytes_and_asks_for_the_next, 0, 2);
+    tcase_add_loop_test(t, a_turn_applies_for_ten_milliseconds_and_asks_for_the_next, 0, 5);
     tcase_add_test(t, pushes_that_arrive_within_a_hook_are_taken_after_it_in_order);
     tcase_add_loop_test(t, a_follower_catches_up_with_a_round_of_two_seconds, 0, 2);
     tcase_add_loop_test(t, a_follower_stays_caught_up_for_ten_seconds, 0, 2);
