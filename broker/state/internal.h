@@ -168,6 +168,7 @@ struct topic_rec {
     struct archived_topic *archived;      /* It is NULL until the archive has some of it. */
     struct sorted bans, modes;            /* its rows in state.bans and state.request_modes */
     UT_hash_handle by_uid;
+    struct topic_rec *orderly_prev, *orderly_next; /* They link state.orderly_topics, or are NULL. */
 };
 
 /* See topics_find.c. Zeroed memory is empty; free(slots). */
@@ -237,6 +238,7 @@ struct state {
 
     struct topic_index topics_by_name;
     struct topic_rec *topics_by_uid;
+    struct topic_rec *orderly_topics; /* It lists all with orderly consumers, and some that had them. */
     struct topic_rec *keys; /* its queues are the key index; in no table of topics. NULL below LEVEL_SEARCH */
     struct group_rec *groups;
     struct sorted topic_names, group_names;

@@ -1,6 +1,8 @@
 /* orderly.c - derives from locks, leases and messages whether a topic's order is in use; see orderly.h. */
 #include "broker/state/base/orderly.h"
 
+#include <utlist.h>
+
 #include "broker/state/internal.h"
 #include "common/protocol/catalogue.h"
 
@@ -32,14 +34,45 @@ void orderly_note_use(struct state *s, const struct topic *t)
         catalogue_note(s, OBJECT_TOPIC, str_of(t->name));
 }
 
+void orderly_track(struct state *s, struct topic_rec *t)
+{
+    if (!t->orderly_prev)
+        DL_APPEND2(s->orderly_topics, t, orderly_prev, orderly_next);
+}
+
+void orderly_untrack(struct state *s, struct topic_rec *t)
+{
+    if (!t->orderly_prev)
+        return;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a head that is not alone has a successor. */
+    DL_DELETE2(s->orderly_topics, t, orderly_prev, orderly_next);
+    t->orderly_prev = t->orderly_next = nullptr;
+}
+
+static void append(struct orderly_topics *topics, const struct topic *t)
+{
+    topics->at = mem_grow((void *)topics->at, topics->count, &topics->cap, sizeof(struct topic *));
+    topics->at[topics->count++] = t;
+}
+
 struct orderly_topics orderly_list(const struct state *s)
 {
     struct orderly_topics topics = {0};
-    for (const struct topic_rec *t = s->topics_by_uid; t && s->level >= LEVEL_OWED; t = t->by_uid.next) {
-        if (!topic_order_is_in_use(&t->t))
-            continue;
-        topics.at = mem_grow((void *)topics.at, topics.count, &topics.cap, sizeof(struct topic *));
-        topics.at[topics.count++] = &t->t;
+    for (const struct topic_rec *t = s->topics_by_uid; t && s->level >= LEVEL_OWED; t = t->by_uid.next)
+        if (topic_order_is_in_use(&t->t))
+            append(&topics, &t->t);
+    return topics;
+}
+
+struct orderly_topics orderly_list_consumed(struct state *s)
+{
+    struct orderly_topics topics = {0};
+    for (struct topic_rec *t = s->orderly_topics, *next; t; t = next) {
+        next = t->orderly_next;
+        if (!topic_has_orderly_consumers(&t->t))
+            orderly_untrack(s, t);
+        else if (s->level >= LEVEL_OWED)
+            append(&topics, &t->t);
     }
     return topics;
 }

@@ -24,6 +24,8 @@ static inline bool topic_is_ordered(const struct topic *t)
 
 /* ---- for apply ---- */
 
+struct topic_rec;
+
 struct orderly_topics {
     const struct topic **at;
     uint32_t count, cap;
@@ -33,7 +35,13 @@ struct orderly_topics {
 void orderly_note_use(struct state *s, const struct topic *t);
 /* Returns the topics whose order is in use, for orderly_publish. No topic may be deleted in between. */
 struct orderly_topics orderly_list(const struct state *s);
+/* Returns only those with orderly consumers, without a visit to all topics. Deleting a group can change no others. */
+struct orderly_topics orderly_list_consumed(struct state *s);
 /* Publishes those of them whose order is still in use, or else the others, and frees the list. */
 void orderly_publish(struct state *s, struct orderly_topics topics, bool is_in_use);
+/* Adds the topic to state.orderly_topics, if it is not there. Call this for each new or loaded lock and FIFO queue. */
+void orderly_track(struct state *s, struct topic_rec *t);
+/* Takes it out, if it is there. Call this before the topic is deleted. */
+void orderly_untrack(struct state *s, struct topic_rec *t);
 
 #endif

@@ -69,8 +69,10 @@ static struct lease_queue_rec *queue_add(struct state *s, struct topic_rec *t, s
     return q;
 }
 
-static void set_fifo(struct lease_queue_rec *q, bool is_fifo)
+static void set_fifo(struct state *s, struct lease_queue_rec *q, bool is_fifo)
 {
+    if (is_fifo)
+        orderly_track(s, q->topic);
     q->topic->fifo_lease_queues -= q->is_fifo;
     q->topic->fifo_lease_queues += is_fifo;
     q->is_fifo = is_fifo;
@@ -83,7 +85,7 @@ static void queue_free(struct state *s, struct lease_queue_rec *q)
         /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): a head that is not alone has a successor. */
         DL_DELETE2(s->leases.dirty, q, dirty_prev, dirty_next);
     }
-    set_fifo(q, false);
+    set_fifo(s, q, false);
     DL_DELETE2(q->topic->leases, q, topic_prev, topic_next);
     /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): the table holds `q`, so it is not empty. */
     HASH_DELETE(hh, s->leases.queues, q);
@@ -120,7 +122,7 @@ struct lease_rec *lease_table_add(struct state *s, struct lease_queue_rec *q, st
     lease.first_ms = lease.pop_ms != 0 ? s->leases.time_ms : 0;
     if (lease.key != 0)
         orderly_note_use(s, &q->topic->t);
-    set_fifo(q, lease.key != 0);
+    set_fifo(s, q, lease.key != 0);
     s->leases.count++;
     return lease_set_add(&q->set, &lease);
 }
@@ -244,7 +246,7 @@ int lease_table_load(struct state *s, struct rd *key, struct rd *value)
     q->set.view.min_pop_ms = min_pop_ms;
     q->set.view.moved_ms = moved_ms;
     q->last_pop_ms = last_pop_ms;
-    set_fifo(q, is_fifo);
+    set_fifo(s, q, is_fifo);
     return 0;
 }
 

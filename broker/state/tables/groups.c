@@ -118,7 +118,7 @@ static void apply_put(struct state *s, const struct entry *e, const ProtobufCMes
 void groups_delete(struct state *s, const struct entry *e, const Ledgermq__Command__GroupDelete *del)
 {
     struct str name = str_of(del->name);
-    struct orderly_topics orderly = orderly_list(s);
+    struct orderly_topics orderly = orderly_list_consumed(s);
     tables_drop_group(s, name, del->clean_offsets);
     orderly_publish(s, orderly, false);
     struct group_rec *g = groups_find(s, name);

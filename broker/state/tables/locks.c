@@ -38,6 +38,7 @@ static struct lock *lock_add(struct state *s, struct topic_rec *t, const struct 
     l->key = *key;
     HASH_ADD_KEYPTR(hh, t->locks, l->key.bytes, l->key.len, l);
     s->lock_count++;
+    orderly_track(s, t);
     return l;
 }
 
@@ -194,7 +195,7 @@ static void drop_group(struct state *s, struct str group, bool clean_offsets)
     (void)clean_offsets;
     if (s->level < LEVEL_IDENTITY)
         return;
-    for (struct topic_rec *t = s->topics_by_uid; t; t = t->by_uid.next) {
+    for (struct topic_rec *t = s->orderly_topics; t; t = t->orderly_next) {
         for (uint32_t id = 0; t->locks && id < t->t.queue_count; id++) {
             struct key key = key_of_group(locks_table.letter, t->t.uid, id, group);
             struct lock *l = locks_find(t, &key);

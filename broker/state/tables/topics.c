@@ -8,6 +8,7 @@
 
 #include <sys/param.h>
 
+#include "broker/state/base/orderly.h"
 #include "broker/state/internal.h"
 #include "common/json/json.h"
 #include "common/model/model.h"
@@ -28,6 +29,7 @@ static void topic_link(struct state *s, struct topic_rec *t)
 
 static void topic_unlink(struct state *s, struct topic_rec *t)
 {
+    orderly_untrack(s, t);
     topic_index_remove(&s->topics_by_name, t);
     HASH_DELETE(by_uid, s->topics_by_uid, t);
     sorted_release(&t->bans);
@@ -365,6 +367,7 @@ static void release(struct state *s)
     uint32_t all = UINT32_MAX;
     free(s->topics_by_name.slots);
     s->topics_by_name = (struct topic_index){0};
+    s->orderly_topics = nullptr;
     HASH_ITER(by_uid, s->topics_by_uid, t, next) {
         HASH_DELETE(by_uid, s->topics_by_uid, t);
         sorted_release(&t->bans);

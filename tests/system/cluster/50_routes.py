@@ -151,24 +151,25 @@ def no_key_moves_while_a_member_is_down(root):
 def orderly_consumers_keep_a_topics_queues_in_the_route(root):
     cluster = Cluster(root)
     b = cluster.at("b")
-    for topic in "Locked", "Popped", "Left", "Plain":
+    for topic in "Locked", "Popped", "Left", "PopsLeft", "Plain":
         put_topic(cluster, "ab", topic)
     for topic, group in ("Locked", "stays"), ("Left", "leaves"):
         queues = [{"topic": topic, "brokerName": "b", "queueId": 0}]
         for code in LOCK, UNLOCK:
             b.call(code, {}, json.dumps({"consumerGroup": group, "clientId": "c", "mqSet": queues}).encode())
     b.call(DELETE_GROUP, {"groupName": "leaves"})
-    for topic, order in ("Popped", "true"), ("Plain", "false"):
+    for topic, group, order in ("Popped", "pops", "true"), ("PopsLeft", "goes", "true"), ("Plain", "pops", "false"):
         b.put(topic, b"x")
-        b.call(POP, {"consumerGroup": "pops", "topic": topic, "queueId": -1, "maxMsgNums": 1, "invisibleTime": 600000,
+        b.call(POP, {"consumerGroup": group, "topic": topic, "queueId": -1, "maxMsgNums": 1, "invisibleTime": 600000,
                      "initMode": 0, "order": order})
+    b.call(DELETE_GROUP, {"groupName": "goes", "cleanOffset": "true"})
     exchange(cluster)
     assert "Locked" not in admin("equalizeGroups", "--from", "b"), "it is no setting in which groups differ"
     kill(cluster, "b")
     for port in NAMESRV_PORT, replica(cluster, "a").port:
         for topic in "Locked", "Popped":
             until(lambda topic=topic, port=port: route(topic, port).get("orderTopicConf") == "a:2;b:2", "b keeps its queues")
-        assert "orderTopicConf" not in route("Left", port) and "orderTopicConf" not in route("Plain", port)
+        assert not [topic for topic in ("Left", "PopsLeft", "Plain") if "orderTopicConf" in route(topic, port)]
 
 
 def no_request_moves_ordered_keys_to_another_group(root):

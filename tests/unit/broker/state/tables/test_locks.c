@@ -1,6 +1,7 @@
 /*
  * test_locks.c - who may consume a queue in order, and until when.
  */
+#include "broker/state/base/orderly.h"
 #include "broker/state/tables/resizes.h"
 #include "tests/unit/broker/state/checks.h"
 
@@ -107,6 +108,37 @@ START_TEST(deleting_a_group_drops_the_locks_that_it_no_longer_holds)
     ck_assert(!state_was_ever_locked(rig.state, STR("T"), 2, STR("G")));
     ck_assert(state_was_ever_locked(rig.state, STR("T"), 0, STR("H")));
     ck_assert(!lock("G", "b", "T", 1, 100000));
+}
+END_TEST
+
+static uint32_t topics_to_visit()
+{
+    uint32_t count = 0;
+    for (const struct topic_rec *t = rig.state->orderly_topics; t; t = t->orderly_next)
+        count++;
+    return count;
+}
+
+START_TEST(deleting_a_group_visits_only_topics_with_orderly_consumers)
+{
+    static const char *const topics[] = {"T", "unlocked", "gone", "other"};
+    for (size_t i = 0; i < sizeof topics / sizeof topics[0]; i++)
+        put_topic(topics[i], 2, 2);
+    raise_level(LEVEL_IDENTITY);
+    ck_assert(lock("G", "a", "T", 0, 1000) && lock("G", "a", "T", 1, 1000) &&
+              lock("G", "a", "gone", 0, 1000));
+    ck_assert(lock("H", "a", "other", 0, 100000));
+    if (_i)
+        restart();
+    ck_assert_uint_eq(topics_to_visit(), 3);
+    ck_assert_int_eq(delete_topic("gone"), 0);
+    ck_assert_uint_eq(topics_to_visit(), 2);
+    ck_assert_int_eq(delete_group("G", false), 0);
+    ck_assert(!topic_has_orderly_consumers(state_topic(rig.state, STR("T"))));
+    ck_assert_int_eq(delete_group("G", false), 0);
+    ck_assert_uint_eq(topics_to_visit(), 1);
+    ck_assert(lock("G", "a", "T", 0, 100000));
+    ck_assert_uint_eq(topics_to_visit(), 2);
 }
 END_TEST
 
@@ -231,6 +263,7 @@ int main(void)
     tcase_add_test(tc, a_lock_that_was_taken_after_a_sweep_is_swept_in_its_turn);
     tcase_add_loop_test(tc, a_released_lock_is_free_at_once_and_shows_that_order_matters, 0, 2);
     tcase_add_loop_test(tc, deleting_a_group_drops_the_locks_that_it_no_longer_holds, 0, 2);
+    tcase_add_loop_test(tc, deleting_a_group_visits_only_topics_with_orderly_consumers, 0, 2);
     tcase_add_test(tc, released_locks_make_room_at_once);
     tcase_add_test(tc, any_queue_of_an_unlock_may_be_gone);
     return run_suite(suite);
