@@ -18,7 +18,7 @@
 #include "common/base/mem.h"
 
 #define CURSOR_MAX_BYTES   (1u << 20)
-#define TIMERS_FETCHED_MAX 16u /* at a time, each of which may become a row beyond BROWSE_ROWS_MAX_BYTES */
+#define TIMERS_FETCHED_MIN 16u /* The budget ends the work on a list of timers only after so many fetches. */
 #define HITS_ASKED         100u
 #define ROCKETMQ_HITS_MAX  64u /* whatever is asked */
 
@@ -402,12 +402,25 @@ bool browse_is_among_timers(const char *cursor)
     return cursor && *cursor == '@';
 }
 
-/* Returns false if the timer's row shows that it does not match, which saves fetching it. */
-static bool timer_may_match(const struct scan_filter *f, const struct json *row)
+/* Returns true if the timer's row shows that it does not match, which saves fetching it. */
+static bool rule_out_timer(struct browse *b, const struct json *row)
 {
-    struct str keys = json_get_str(row, "keys");
-    return !scan_can_use_index(f) || find_same_id(json_get_str(row, "msgId"), f->key) ||
-           (keys.len > 0 && memmem(keys.p, keys.len, f->key, strlen(f->key)));
+    const struct scan_filter *f = &b->filter;
+    if (scan_can_use_index(f))
+        return !find_same_id(json_get_str(row, "msgId"), f->key) &&
+               !message_has_key(json_get_str(row, "keys"), f->key);
+    struct stored m;
+    struct buf *bytes = waiting_read_content(row, &m);
+    if (!bytes)
+        return false;
+    m.queue_offset = f->min_offset; /* The row does not tell it. */
+    enum content_verdict verdict = scan_verdict(f, &m);
+    buf_unref(bytes);
+    if (verdict == CONTENT_MATCH)
+        return false;
+    b->scanned++;
+    b->tally.of[verdict]++;
+    return true;
 }
 
 static int take_timer(struct browse *b, const struct route_broker *group, const struct json *row,
@@ -429,29 +442,40 @@ static int take_timer(struct browse *b, const struct route_broker *group, const 
     return 0;
 }
 
-/* Returns 1 if the page has ended before the group's last timer. It asks for no more than the page has room for. */
+/* Returns 1 if the page has ended before one of these rows, and sets `at` to that row. */
+static int take_timers(struct browse *b, const struct route_broker *group, const struct json *rows,
+                       struct waiting_cursor *at, struct err *err)
+{
+    int rc = 0;
+    uint32_t fetched = 0;
+    for (const struct json *row = rows; row && rc == 0; row = row->next) {
+        if (is_full(b) || (fetched >= TIMERS_FETCHED_MIN && !has_budget(b, b->scanned))) {
+            *at = (struct waiting_cursor){.due_ms = json_get_i64(row, "dueMs", 0),
+                                          .position = json_get_i64(row, "position", 0)};
+            return 1;
+        }
+        if (!rule_out_timer(b, row)) {
+            rc = take_timer(b, group, row, err);
+            fetched++;
+        }
+    }
+    return rc;
+}
+
+/* Returns 1 if the page has ended before the group's last timer. A full page only asks whether there is one. */
 static int search_timers(struct browse *b, const struct route_broker *group, struct waiting_cursor *at,
                          struct err *err)
 {
-    const struct waiting_query query = {.kind = WAITING_TIMERS, .topic = b->filter.topic};
+    const struct waiting_query query = {
+        .kind = WAITING_TIMERS, .topic = b->filter.topic, .wants_content = !scan_can_use_index(&b->filter)};
     int rc = 0;
     for (bool is_first = true; rc == 0 && !at->is_at_end; is_first = false) {
         if (!is_first && !has_budget(b, b->scanned))
             return 1;
         struct json_doc *page = NULL;
-        struct waiting_cursor next = *at;
-        bool has_room = !is_full(b);
-        uint32_t max = has_room ? MIN(b->limit - b->count,
-                                      scan_can_use_index(&b->filter) ? BROWSE_ROWS_MAX : TIMERS_FETCHED_MAX)
-                                : 1;
-        rc = waiting_page(b->site, group, &query, &next, max, &page, err);
-        const struct json *row = site_first(page, "messages");
-        for (const struct json *r = has_room ? row : NULL; r && rc == 0; r = r->next)
-            rc = timer_may_match(&b->filter, r) ? take_timer(b, group, r, err) : 0;
-        if (row && !has_room)
-            rc = 1;
-        else
-            *at = next;
+        int64_t wanted = is_full(b) ? 1 : MAX(b->budget - b->scanned, TIMERS_FETCHED_MIN);
+        rc = waiting_page(b->site, group, &query, at, (uint32_t)MIN(wanted, WAITING_PAGE_MAX), &page, err);
+        rc = rc != 0 ? rc : take_timers(b, group, site_first(page, "messages"), at, err);
         json_free(page);
     }
     return rc;

@@ -7,6 +7,7 @@
 
 #include "admin/messages/find.h"
 #include "common/base/mem.h"
+#include "common/text/base64.h"
 
 int waiting_list(struct site site, const struct route_broker *group, const char *topic, waiting_visit *visit,
                  void *arg, struct err *err)
@@ -54,6 +55,8 @@ int waiting_page(struct site site, const struct route_broker *group, const struc
     remoting_put_i64(&q, "untilMs", query->until_ms);
     remoting_put_i64(&q, "position", cursor->position);
     remoting_put_i64(&q, "maxNums", max);
+    if (query->wants_content)
+        remoting_put_bool(&q, "content", true);
     int rc = site_group_json(site, group, &q, page, err);
     if (rc != 0)
         return rc;
@@ -66,6 +69,31 @@ int waiting_page(struct site site, const struct route_broker *group, const struc
     *page = NULL;
     return err_set(err, ERR_UNSUPPORTED, "%s is of an earlier release, which ignores the conditions",
                    group->name);
+}
+
+static bool append_decoded(struct buf *to, struct str base64, struct str *out)
+{
+    int64_t len = base64_read(base64, to->data + to->len, to->cap - to->len);
+    if (len < 0)
+        return false;
+    *out = (struct str){(const char *)to->data + to->len, (size_t)len};
+    to->len += (uint32_t)len;
+    return true;
+}
+
+struct buf *waiting_read_content(const struct json *row, struct stored *m)
+{
+    struct str properties = json_get_str(row, "properties"), body = json_get_str(row, "body");
+    if (body.len == 0)
+        return nullptr;
+    *m = (struct stored){.queue_id = (int32_t)json_get_i64(row, "queueId", 0),
+                         .store_ms = json_get_i64(row, "storeMs", 0),
+                         .sys_flag = (int32_t)json_get_i64(row, "sysFlag", 0)};
+    struct buf *bytes = buf_new(properties.len + body.len);
+    if (append_decoded(bytes, properties, &m->properties) && append_decoded(bytes, body, &m->body))
+        return bytes;
+    buf_unref(bytes);
+    return nullptr;
 }
 
 int waiting_search(struct site site, const struct route_broker *group, const struct waiting_query *query,

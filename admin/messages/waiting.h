@@ -21,6 +21,7 @@ struct waiting_query {
     const char *key, *producer_group;
     int64_t position;           /* The message was first stored there. */
     int64_t since_ms, until_ms; /* These limit the due times of timers. */
+    bool wants_content;         /* The rows of small messages then have their properties and bodies. */
 };
 
 /* The place in one broker group's listing. It begins as all zeros. */
@@ -34,6 +35,9 @@ struct waiting_cursor {
 int waiting_page(struct site site, const struct route_broker *group, const struct waiting_query *query,
                  struct waiting_cursor *cursor, uint32_t max, struct json_doc **page,
                  struct err *err) MUSTCHECK;
+/* Fills in what a row tells of its message: queue_id, store_ms, sys_flag, properties and body. The last two lie in the
+ * returned buffer, which the caller unrefs. Returns NULL if the row has no content. */
+struct buf *waiting_read_content(const struct json *row, struct stored *m);
 /* Visits the rows of all pages, until a visit fails. */
 int waiting_search(struct site site, const struct route_broker *group, const struct waiting_query *query,
                    waiting_visit *visit, void *arg, struct err *err) MUSTCHECK;

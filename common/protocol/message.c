@@ -315,6 +315,14 @@ bool message_next_key(struct str *keys, struct str *key)
     return false;
 }
 
+bool message_has_key(struct str keys, const char *wanted)
+{
+    for (struct str key; message_next_key(&keys, &key);)
+        if (str_is(key, wanted))
+            return true;
+    return false;
+}
+
 /* For each first byte of a UTF-8 character (Unicode 15, table 3-7): how many bytes follow, and the range in which the
  * first of them must be. The range excludes over-long forms and values beyond U+10FFFF. */
 struct utf8_lead {

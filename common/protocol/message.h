@@ -109,6 +109,8 @@ int props_put(struct wr *w, struct str key, struct str value) MUSTCHECK;
 bool props_next(struct str *left, struct str *key, struct str *value);
 /* Take the next key out of KEYS, where blanks separate them. False: there is no more. */
 bool message_next_key(struct str *keys, struct str *key);
+/* Returns true if `wanted` is one of the keys in such a text. */
+bool message_has_key(struct str keys, const char *wanted);
 /* What Java's String.hashCode gives for this UTF-8 text; consumers filter by it. */
 int32_t message_tag_hash(struct str tag);
 /* offsetMsgId: IP, port and position in upper-case hexadecimal. out has MESSAGE_ID_CHARS + 1 bytes. */

@@ -7,6 +7,7 @@ import re
 import subprocess
 import sys
 import time
+import zlib
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 import mqadmin
@@ -18,6 +19,7 @@ from mqadmin import admin
 
 PUT_TOPIC, SEND_BACK, PUT_GROUP, POP, ACK = 17, 36, 200, 200050, 200051
 HOUR_MS = 3600000
+COMPRESSED = 1
 
 
 def now_ms():
@@ -105,7 +107,7 @@ def verdicts_outlive_the_leader(root):
     assert re.search(r"^passed +reset +0 +a reset .* \(20\d\d-", admin("message", "describe", "k1"), re.M)
 
 
-def start_one(root):
+def start_replica(root):
     mqadmin.new_group(root)
     replica = Replica(root, port=mqadmin.PORT, peer_port=mqadmin.PEER_PORT, namesrvAddr=mqadmin.NAMESRV, **STEADY).start()
     mqadmin.await_registered(1, leaders=1)
@@ -116,7 +118,11 @@ def start_one(root):
         send(client, topic, number, "order-7")
     for number in 4, 5:
         send(client, "T", number, "order-7 later", TIMER_DELIVER_MS=now_ms() + HOUR_MS + number)
-    return client
+    return replica
+
+
+def start_one(root):
+    return start_replica(root).client()
 
 
 def a_lite_group_has_verdicts_too(root):
@@ -207,8 +213,33 @@ def a_waiting_timer_is_found_in_its_topic(root):
     assert "broker-s/waiting" in admin("message", "find", "T", "body 4")
 
 
+def timers_that_do_not_match_are_not_fetched(root):
+    replica = start_replica(root)
+    client = replica.client()
+    count, due_ms = 2500, now_ms() + 2 * HOUR_MS
+    for number in range(10, count):
+        send(client, "T", number, f"k{number}", TIMER_DELIVER_MS=due_ms + number // 100, TAGS=f"t{number}", n=number)
+    unusual = [(0, b"needle" + b"." * 70000), (COMPRESSED, zlib.compress(b"a needle")), (0, b"needle\0")]
+    for flag, body in unusual:
+        client.call(SEND, send_fields("T", TIMER_DELIVER_MS=due_ms + HOUR_MS) | {"f": flag}, body)
+
+    def find(*condition):
+        before = replica.metrics()["ledgermq_requests_total"]
+        hits, notices = lines("message", "find", "T", *condition)
+        assert replica.metrics()["ledgermq_requests_total"] - before < count / 25, condition
+        return hits, notices
+
+    for condition in ["body 2017"], ["--key", "k2017"], ["--tag", "t2017"], ["--sql", "n = 2017"]:
+        assert numbers(find(*condition)[0]) == [2017]
+    assert numbers(find("--key", "k20")[0]) == [20]
+    hits, notices = find("needle")
+    assert [hit["body"][:8] for hit in hits] == ["needle..", "a needle"]
+    assert f"in {count - 10 + 4 + len(unusual)} messages; bodies passed over: 1 binary" in notices, notices
+    assert in_parts("T", "body 249") == [249, *range(2490, 2500)]
+
+
 if __name__ == "__main__":
     sys.exit(run([(test.__name__, test) for test in (
         verdicts_outlive_the_leader, a_lite_group_has_verdicts_too, a_key_names_all_its_messages, a_search_spans_topics,
         a_topic_is_covered_by_the_page_that_begins_it, a_waiting_timer_is_found_in_its_topic,
-        a_dead_letter_waits_until_it_is_resent_or_discarded)]))
+        timers_that_do_not_match_are_not_fetched, a_dead_letter_waits_until_it_is_resent_or_discarded)]))

@@ -1,6 +1,6 @@
 /*
  * handle_parked.c - lists timers and transactions, page by page: all of them (PARKED_LIST), or those of one topic
- * (PARKED_OF_TOPIC). Only the second shows or searches keys and tags, because only it needs a right to the topic.
+ * (PARKED_OF_TOPIC). Only the second shows keys, tags and contents, because only it needs a right to the topic.
  * docs/internals/formats/stats.md has the fields.
  */
 #include "broker/messaging/delay/parked_scan.h"
@@ -16,12 +16,15 @@
 #include "common/json/json_put.h"
 #include "common/protocol/codes.h"
 #include "common/protocol/copies.h"
+#include "common/text/base64.h"
 
 #define PAGE_ROWS        128
 #define PAGE_ROWS_MAX    1000
 #define PAGE_MAX_BYTES   (1u << 20) /* A page ends with the row that reaches this size. */
 #define PAGE_MAX_MS      500u       /* After so long a page ends, even if it is empty. */
 #define FILTER_MAX_BYTES 1024u      /* It limits each name that is searched for. */
+/* It limits the properties and body in a row. A larger message is worth a request of its own. */
+#define CONTENT_MAX_BYTES (64u << 10)
 
 struct page {
     struct parked_scan scan; /* It must be first. */
@@ -29,25 +32,18 @@ struct page {
     char topic[FILTER_MAX_BYTES + 1], id[FILTER_MAX_BYTES + 1], key[FILTER_MAX_BYTES + 1],
         group[FILTER_MAX_BYTES + 1]; /* An empty one matches all. */
     uint64_t position;               /* It is a client position, or 0. */
+    bool shows_content;
     int64_t rows_left;
     struct bld body;
     struct jw w;
 };
-
-static bool has_key(struct str keys, const char *wanted)
-{
-    for (struct str key; message_next_key(&keys, &key);)
-        if (str_is(key, wanted))
-            return true;
-    return false;
-}
 
 static bool matches(const struct page *page, const struct message *m)
 {
     struct message_labels labels = message_labels(m->properties);
     return (!page->topic[0] || str_is(m->topic, page->topic)) &&
            (!page->id[0] || str_is_nocase(labels.id, page->id)) &&
-           (!page->key[0] || has_key(labels.keys, page->key)) &&
+           (!page->key[0] || message_has_key(labels.keys, page->key)) &&
            (!page->group[0] || str_is(message_property(m->properties, PROP_PRODUCER_GROUP), page->group));
 }
 
@@ -71,6 +67,21 @@ static void put_message(struct page *page, const struct message *m, uint64_t cli
     struct str original = copies_resent_from(m->properties);
     if (original.len > 0)
         jw_put_str(w, "restoredFrom", original);
+}
+
+static void put_base64(struct jw *w, const char *key, struct str bytes)
+{
+    char *text = mem_resize(nullptr, BASE64_CHARS(bytes.len) + 1, 1);
+    base64_write(bytes.p, bytes.len, text);
+    jw_put_cstr(w, key, text);
+    free(text);
+}
+
+static void put_content(struct jw *w, const struct message *m)
+{
+    jw_put_i64(w, "sysFlag", m->sys_flag);
+    put_base64(w, "properties", m->properties);
+    put_base64(w, "body", m->body);
 }
 
 static void put_timer(struct page *page, const struct due *row, const struct message *m)
@@ -133,6 +144,8 @@ static bool visit(struct parked_scan *s, const struct due *row, const struct mes
         put_undecided(&page->w, h);
     else
         put_timer(page, row, &m);
+    if (page->shows_content && m.properties.len + m.body.len <= CONTENT_MAX_BYTES)
+        put_content(&page->w, &m);
     jw_end_object(&page->w);
     return --page->rows_left > 0 && buf_str(page->body.b).len < PAGE_MAX_BYTES;
 }
@@ -207,6 +220,7 @@ static const char *read_request(const struct remoting_cmd *cmd, struct page *pag
         !str_copy(remoting_str(cmd, "key"), page->key, sizeof page->key) ||
         !str_copy(remoting_str(cmd, "producerGroup"), page->group, sizeof page->group))
         return "topic, msgId, key and producerGroup have at most 1024 bytes";
+    page->shows_content = cmd->code == PARKED_OF_TOPIC && remoting_bool_or(cmd, "content", false);
     if (cmd->code == PARKED_OF_TOPIC)
         return topic_name_ok(str_of(page->topic)) ? NULL : "topic is missing or no valid name";
     return page->topic[0] || page->key[0] ? "only PARKED_OF_TOPIC takes a topic or a key" : NULL;
