@@ -284,8 +284,8 @@ typedef const lmq_message *const *lmq_message_array;
 #else
 typedef lmq_message *const *lmq_message_array;
 #endif
-/* All to one queue, with consecutive offsets, or none: one topic, no sharding keys, selectors or
- * delays. result: of the first one. */
+/* All to one queue, with consecutive offsets, or none: one topic, no selectors or delays, and a sharding key only
+ * in a message that names the first one's queue. result: of the first one. */
 lmq_status lmq_producer_send_batch(lmq_producer *producer, lmq_message_array messages, size_t count,
                                    lmq_send_result *result, lmq_error *error);
 /* Take back a message that is not delivered yet, by the handle from the result of its send; at any time, and from any

@@ -183,10 +183,18 @@ lmq_status producer_prepare(struct lmq_producer *p, const lmq_message *message, 
     return s;
 }
 
+static bool names_same_queue(const lmq_message *m, const lmq_message *first)
+{
+    return m->queue_id >= 0 && !first->received && m->queue_id == first->queue_id &&
+           strcmp(m->broker, first->broker) == 0;
+}
+
+/* A named queue goes before a sharding key, so the batch cannot take such a key to another queue. */
 static bool fits_batch(const lmq_message *m, const lmq_message *first)
 {
-    return m && first && strcmp(m->topic, first->topic) == 0 && lmq_message_sharding_key(m)[0] == '\0' &&
-           !m->selector && !m->is_reply && !message_is_delayed(m) && message_body(m).len > 0;
+    return m && first && strcmp(m->topic, first->topic) == 0 &&
+           (lmq_message_sharding_key(m)[0] == '\0' || names_same_queue(m, first)) && !m->selector &&
+           !m->is_reply && !message_is_delayed(m) && message_body(m).len > 0;
 }
 
 static void add_to_batch(struct bld *body, const lmq_message *m, const char *id, uint32_t props_max)

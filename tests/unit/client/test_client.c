@@ -296,6 +296,24 @@ START_TEST(test_batch_with_too_many_properties)
 }
 END_TEST
 
+START_TEST(test_a_batch_takes_a_sharding_key_only_with_its_named_queue)
+{
+    lmq_message *batch[] = {lmq_message_new("T", "x", 1), lmq_message_new("T", "y", 1)};
+    ck_assert_int_eq(lmq_message_set_sharding_key(batch[1], "k"), LMQ_OK);
+    ck_assert_int_eq(lmq_producer_send_batch(producer, batch, 2, NULL, &error), LMQ_INVALID);
+    ck_assert_int_eq(lmq_message_set_queue(batch[0], "b", 2), LMQ_OK);
+    ck_assert_int_eq(lmq_producer_send_batch(producer, batch, 2, NULL, &error), LMQ_INVALID);
+    ck_assert_int_eq(lmq_message_set_queue(batch[1], "b", 1), LMQ_OK);
+    ck_assert_int_eq(lmq_producer_send_batch(producer, batch, 2, NULL, &error), LMQ_INVALID);
+    ck_assert_int_eq(lmq_message_set_queue(batch[1], "other", 2), LMQ_OK);
+    ck_assert_int_eq(lmq_producer_send_batch(producer, batch, 2, NULL, &error), LMQ_INVALID);
+    ck_assert_int_eq(lmq_message_set_queue(batch[1], "b", 2), LMQ_OK);
+    ck_assert_int_eq(lmq_producer_send_batch(producer, batch, 2, NULL, &error), LMQ_OK);
+    lmq_message_free(batch[0]);
+    lmq_message_free(batch[1]);
+}
+END_TEST
+
 START_TEST(test_settings_with_a_choice)
 {
     lmq_options *o = lmq_options_new();
@@ -538,6 +556,7 @@ int main(void)
     tcase_add_test(tc, test_sharding_key_keeps_its_queue);
     tcase_add_test(tc, test_selector_chooses);
     tcase_add_test(tc, test_batch_with_too_many_properties);
+    tcase_add_test(tc, test_a_batch_takes_a_sharding_key_only_with_its_named_queue);
     tcase_add_test(tc, test_settings_with_a_choice);
     tcase_add_test(tc, test_round_robin_uses_all_queues);
     tcase_add_test(tc, test_async_calls_back_once_each);
