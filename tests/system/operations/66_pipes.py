@@ -229,6 +229,44 @@ def a_dash_is_a_standard_stream(root):
         assert finish(spawn(*line.split(), stdout=closed))[1] == "", line
 
 
+def import_lines(topic, lines, *options, want=0):
+    text = "".join(json.dumps(line) + "\n" for line in lines)
+    return sh(f"mqadmin importMessages -t {topic} -f - {' '.join(options)}", text.encode(), want)
+
+
+def an_import_sends_neighbours_in_batches(root):
+    cluster = start(root, queues=2)
+    client, (replica,) = cluster.at("a"), cluster.groups["a"].running()
+    lines = [{"body": f"{n}".ljust(5000 if n == 300 else 0), "queueId": n // 1000,
+              "properties": {"KEYS": f"k{n}"} | ({"__SHARDINGKEY": f"s{n % 7}"} if n % 2 else {})} for n in range(2000)]
+    before = replica.metrics()["ledgermq_requests_total"]
+    assert import_lines("T", lines)[0] == b"2000 messages imported\n"
+    assert replica.metrics()["ledgermq_requests_total"] - before < 50
+    stored = [json.loads(line) for queue in "01" for line in sh(f"mqadmin tail T -e --json -i {queue}")[0].splitlines()]
+    for m, line in zip(stored, lines, strict=True):
+        assert (m["body"], m["queueId"]) == (line["body"], line["queueId"]), m
+        assert line["properties"].items() <= m["properties"].items(), m
+    assert len({m["msgId"] for m in stored}) == len(lines)
+    assert len(client.pull("T", 0, 300, count=1)[1]) < 1000, "a large body is still compressed"
+
+
+def an_import_stops_at_the_refused_line(root):
+    client = start(root, maxMessageSize=1024).at("a")
+    lines = [{"body": f"{n}".ljust(2000 if n == 200 else 0)} for n in range(1, 400)]
+    assert "line 200 (it may be stored, those before it are" in import_lines("T", lines, want=1)[1]
+    assert [int(body) for body in client.read_all("T")] == list(range(1, 200))
+    import_lines("T", lines, "-l 201")
+    assert [int(body) for body in client.read_all("T")] == [n for n in range(1, 400) if n != 200]
+
+
+def an_import_names_the_lines_of_a_failed_batch(root):
+    client = start(root).at("a")
+    admin("quota", "set", "Topic:T", "--messagesPerSecond", "1")  # It admits one batch, and then none for minutes.
+    notices = import_lines("T", [{"body": f"{n}"} for n in range(1, 400)], want=1)[1]
+    assert "lines 129 to 256 (all or none of them are stored, those before them are" in notices, notices
+    assert [int(body) for body in client.read_all("T")] == list(range(1, 129))
+
+
 def exports_are_private(root):
     start(root).at("a").put("%DLQ%g", b"x", queues=1)
     sh("seq 3 | mqadmin produce T")
@@ -450,6 +488,7 @@ if __name__ == "__main__":
         bytes_stay_in_a_pipe_and_are_escaped_in_a_terminal, json_lines_copy_messages, a_bad_line_stops_produce,
         a_whole_file_is_one_message, formats_are_chosen_apart, delayed_lines_come_later, tail_starts_where_a_group_stands,
         the_lines_around_a_refused_one_are_accounted_for, a_dash_is_a_standard_stream, exports_are_private, a_cut_listing_says_so,
+        an_import_sends_neighbours_in_batches, an_import_stops_at_the_refused_line, an_import_names_the_lines_of_a_failed_batch,
         the_key_of_a_consumer_is_enough, nothing_is_lost_in_failovers, nothing_is_lost_when_a_topic_becomes_static_and_moves,
         tail_follows_the_route, produce_stops_without_more_input_when_its_broker_is_gone, tail_says_what_retention_took,
         tail_says_that_a_piece_is_gone, tail_goes_back_when_offsets_are_reused, produce_follows_a_resize)]))

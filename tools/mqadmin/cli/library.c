@@ -56,6 +56,14 @@ lmq_status admin_send_async(const struct admin *a, lmq_producer *producer, const
     return lmq_producer_send_async(producer, m, callback, arg, e);
 }
 
+lmq_status admin_send_batch(const struct admin *a, lmq_producer *producer, lmq_message *const *messages,
+                            size_t count, lmq_error *e)
+{
+    ENSURE(a->verb->flags & VERB_CHANGES && !a->dry_run);
+    lmq_send_result sent;
+    return lmq_producer_send_batch(producer, messages, count, &sent, e);
+}
+
 int admin_start_producer(struct admin *a, enum client_mode mode, lmq_client **client, lmq_producer **producer,
                          struct err *err)
 {

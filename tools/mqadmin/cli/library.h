@@ -25,6 +25,9 @@ lmq_status admin_send(struct admin *a, lmq_producer *producer, lmq_message *m, l
 /* As lmq_producer_send_async. A dry run must not call it. */
 lmq_status admin_send_async(const struct admin *a, lmq_producer *producer, const lmq_message *m,
                             lmq_send_callback callback, void *arg, lmq_error *e);
+/* As lmq_producer_send_batch. A dry run must not call it. */
+lmq_status admin_send_batch(const struct admin *a, lmq_producer *producer, lmq_message *const *messages,
+                            size_t count, lmq_error *e);
 /* Send what lmq_message_copy makes of a message that was found. */
 struct stored;
 int admin_send_copy(struct admin *a, const struct stored *found, lmq_send_result *sent,

@@ -15,6 +15,7 @@
 #include "common/base/mem.h"
 #include "tools/mqadmin/cli/library.h"
 #include "tools/mqadmin/cli/report.h"
+#include "tools/mqadmin/messages/line_batch.h"
 
 void transfer_report_count(struct admin *a, int64_t messages, const char *things, const char *done)
 {
@@ -252,7 +253,7 @@ struct import {
     struct static_layout layout; /* of the topic */
     struct route *route;
     struct overwrite_guard guard;
-    lmq_producer *producer; /* NULL while the file is only checked */
+    struct line_batch batch; /* It has no producer while the file is only checked. */
 };
 
 lmq_queue transfer_queue_of(const struct jsonl *l, const struct route *route,
@@ -296,12 +297,7 @@ static int send_line(struct import *im, const struct jsonl *l, struct err *err)
         return rc;
     (void)lmq_message_set_queue(m, q.broker, q.id);
     name_first_topic(im, l, m);
-    lmq_send_result sent;
-    lmq_error e;
-    if (admin_send(im->a, im->producer, m, &sent, &e) != LMQ_OK)
-        rc = admin_failed(&e, err);
-    lmq_message_free(m);
-    return rc;
+    return line_batch_add(&im->batch, im->file.line, m) ? 0 : admin_failed(&im->batch.cause, err);
 }
 
 /* A spool has messages of many topics: refunds must not arrive as payments. */
@@ -342,20 +338,34 @@ static int take_line(void *import, struct str text, struct err *err)
     }
     struct jsonl line;
     int rc = transfer_read(text, admin_value(im->a, 't'), &im->guard, &line, err);
-    if (rc == 0 && im->producer)
+    if (rc == 0 && im->batch.producer)
         rc = send_line(im, &line, err);
     jsonl_release(&line);
     return rc;
 }
 
+#define AFTER_FAILED_LINE "it may be stored, those before it are; -l goes on"
+
+static int explain_failed_send(const struct import *im, struct err *err)
+{
+    const struct line_batch *b = &im->batch;
+    if (b->first_failed == b->last_failed)
+        return err_set(err, ERR_IO, "%s, line %" PRId64 " (" AFTER_FAILED_LINE "): %s", im->file.path,
+                       b->first_failed, b->cause.text);
+    return err_set(err, ERR_IO,
+                   "%s, lines %" PRId64 " to %" PRId64
+                   " (all or none of them are stored, those before them are; -l goes on): %s",
+                   im->file.path, b->first_failed, b->last_failed, b->cause.text);
+}
+
 static int send_file(struct import *im, struct err *err)
 {
     lmq_client *client = NULL;
-    int rc = admin_start_producer(im->a, CLIENT_PLAIN, &client, &im->producer, err);
-    rc = rc != 0
-             ? rc
-             : input_read(&im->file, "it may be stored, those before it are; -l goes on", take_line, im, err);
-    lmq_producer_free(im->producer);
+    int rc = admin_start_producer(im->a, CLIENT_PLAIN, &client, &im->batch.producer, err);
+    rc = rc != 0 ? rc : input_read(&im->file, AFTER_FAILED_LINE, take_line, im, err);
+    if (!line_batch_flush(&im->batch)) /* The lines before one that cannot be read are sent too. */
+        rc = explain_failed_send(im, err);
+    lmq_producer_free(im->batch.producer);
     lmq_client_free(client);
     return rc;
 }
@@ -363,7 +373,7 @@ static int send_file(struct import *im, struct err *err)
 /* The file is read twice, so that one wrong line does not leave half of it sent. */
 static int import_messages(struct admin *a, struct err *err)
 {
-    struct import im = {.a = a};
+    struct import im = {.a = a, .batch.a = a};
     if (input_open(a, &im.file, err) != 0)
         return err->code;
     int rc = site_route(a->site, admin_value(a, 't'), &im.route, err);
