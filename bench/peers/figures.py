@@ -141,11 +141,13 @@ class Target:
 
 HEADLINE_TARGETS = [
     Target("push", 1.5, "rocketmq-slave"),
-    Target("push", 1.0, "kafka", system="ledgermq-async"),
+    Target("push", 1.2, "kafka"),
+    Target("push", 0.5, "kafka", "server_us"),
     Target("pop", 3, "ledgermq", "delivery_us", against_load="push"),
 ]
 TARGETS = [
     *HEADLINE_TARGETS,
+    Target("pop", 1.5, "before"),
     Target("pipelined", 1.25, "before-archive", system="ledgermq-archive"),
     *(Target("e2e", 1.2, kafka, system="ledgermq-tls") for kafka in ("kafka-tls", "kafka-1-tls")),
     *(Target(load, 1.0, "kafka-1") for load in ("small", "e2e")),

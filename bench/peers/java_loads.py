@@ -53,7 +53,7 @@ class Driver(Generator):
         """Starts the clients on a new topic. Returns the brokers' processor seconds for each message of a first backlog."""
         topic = new_topic()
         self.ask("open", topic=topic, size=load.size, backlog=load.first_backlog, **deployment.java_topic(system, load, topic),
-                 **deployment.java_credentials, **({"batch": load.batch} if load.batch > 1 else {}))
+                 **deployment.java_credentials)
         os.sync()
         self.ask("subscribe")
         before_s = sum(map(cpu_seconds, deployment.pids()))

@@ -27,7 +27,7 @@ class Load:
     batch: int = 1
     rate: int = 0
     topics: int = 1
-    java_consumer: str = ""  # It is "push", "pop" or "grpc" for java_loads.py. Then `batch` is the consumer's.
+    java_consumer: str = ""  # It is "push", "pop" or "grpc" for java_loads.py.
     first_backlog: int = 0  # That consumer begins with so many messages.
     groups: int = 0  # So many consumer groups read what is sent.
     backlog: int = 0  # A consumer reads so many old messages from the disk, beside the sends.
@@ -46,7 +46,6 @@ class Load:
 OFFERED = {f"offered-{k}k": Load(f"{k},000 a second offered", 1, 4096, rate=1000 * k) for k in (2, 5, 20, 50)}
 JAVA_LOADS = {
     "push": Load("Java consumer", 1, java_consumer="push", first_backlog=100_000),
-    "push-batches": Load("Java consumer with batches of 256", 1, batch=256, java_consumer="push", first_backlog=100_000),
     "pop": Load("Java POP consumer", 1, java_consumer="pop", first_backlog=30_000),
     "grpc": Load("Java gRPC SDK", 1, java_consumer="grpc", first_backlog=10_000),
 }
@@ -91,8 +90,7 @@ class System:
             return bool(self.default_loads) and not self.secured and (self.proxy or self.product == "ledgermq")
         if self.product == "bare" and (LOADS[load].groups or LOADS[load].backlog):
             return False
-        products = {"push": ("ledgermq", "rocketmq", "kafka"), "push-batches": ("ledgermq", "rocketmq"),
-                    "pop": ("ledgermq", "rocketmq"), "topics": ("ledgermq",)}
+        products = {"push": ("ledgermq", "rocketmq", "kafka"), "pop": ("ledgermq", "rocketmq"), "topics": ("ledgermq",)}
         return bool(self.default_loads) and self.product in products.get(load, (self.product,))
 
 
@@ -107,8 +105,8 @@ SYSTEMS = {
     "ledgermq-no-address": System("LedgerMQ, no group address", "ledgermq", 2, (), failover_case="none-kill"),
     "ledgermq-groups": System("LedgerMQ, three groups", "ledgermq", 2, ("closed",)),
     "ledgermq-journal": System("LedgerMQ, journal", "ledgermq", 2, BASIC, journal=True),
-    "before": System("LedgerMQ, older version", "ledgermq", 2, BASIC, is_older=True),
-    "ledgermq-async": System("LedgerMQ, ASYNC_FLUSH", "ledgermq", 0, ("push", "push-batches", *DEPTHS)),
+    "before": System("LedgerMQ, older version", "ledgermq", 2, ("pop", *BASIC), is_older=True),
+    "ledgermq-async": System("LedgerMQ, ASYNC_FLUSH", "ledgermq", 0, ("push", *DEPTHS)),
     "kafka": System("Kafka, 8 partitions", "kafka", 0, ("push", *DEPTHS, *END_TO_END, "backlog")),
     "kafka-1": System("Kafka, 1 partition", "kafka", 0, (*DEPTHS, *OFFERED, "e2e"), partitions=1),
     "kafka-fsync": System("Kafka, 8 partitions, fsync", "kafka", 3, (*BASIC, "batch", *END_TO_END)),
@@ -134,8 +132,8 @@ SYSTEMS = {
     "rocketmq-slave-tls": System("RocketMQ master/slave, client TLS", "rocketmq", 0, SECURED, copies=2, secured=True),
 }
 # These are the Java loads of the manual, of the headline targets and of rate.svg.
-HEADLINE = {"ledgermq": tuple(JAVA_LOADS), "rocketmq-slave": ("push", "pop"), "rocketmq-proxy": ("grpc",),
-            **dict.fromkeys(("ledgermq-async", "ledgermq-archive", "kafka"), ("push",))}
+HEADLINE = {"ledgermq": tuple(JAVA_LOADS), "before": tuple(JAVA_LOADS), "rocketmq-slave": ("push", "pop"),
+            "rocketmq-proxy": ("grpc",), "ledgermq-archive": ("push",), "kafka": ("push",)}
 SYNCED_PEERS = [name for name, system in SYSTEMS.items()
                 if system.synced_copies and system.product != "ledgermq" and "e2e" in system.default_loads]
 

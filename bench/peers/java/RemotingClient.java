@@ -65,10 +65,6 @@ final class RemotingClient implements Client {
         configure(consumer, "consumer");
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.setClientRebalance(!settings.containsKey("pop"));
-        if (settings.containsKey("batch")) {
-            consumer.setPullBatchSize(Integer.parseInt(settings.get("batch")));
-            consumer.setConsumeMessageBatchMaxSize(consumer.getPullBatchSize());
-        }
         consumer.subscribe(topic, "*");
         consumer.registerMessageListener((MessageListenerConcurrently) (messages, context) -> {
             messages.forEach(message -> receiver.accept(ByteBuffer.wrap(message.getBody())));

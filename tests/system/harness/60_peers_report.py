@@ -146,7 +146,7 @@ def java_loads_lead_the_report(_):
                        result("ledgermq", 100, "pop", delivery_cpu_s=7e-6), result("ledgermq-archive", 250, "push"),
                        result("rocketmq-slave", 200, "push"), result("ledgermq", 999)])
     assert [(t.value(results), t.verdict(results)) for t in HEADLINE_TARGETS] == [
-        (1.5, "met"), (None, "not measured"), (3.5, "missed")]
+        (1.5, "met"), (None, "not measured"), (None, "not measured"), (3.5, "missed")]
     assert body(java_table(results))[-1] == ["Java POP consumer", "LedgerMQ", "100", "1", "4", "10", "5", "7", ""]
     labels = [text for text in ElementTree.fromstring(pictures(results)["rate"]).itertext() if text.isdigit()]
     assert labels == ["300", "4", "250", "4", "200", "4"]
