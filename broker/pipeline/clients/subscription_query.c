@@ -105,8 +105,8 @@ static void finish(const struct query *q, const struct remoting_cmd *response)
     if (!settings)
         return;
     told.spared_until_ms = settings->spared_until_ms;
-    /* A failure must not make the broker forget a retry limit, beyond which the consumer drops messages. */
-    if (has_told || (response && settings->handle_id != told.handle_id))
+    /* An error counts as silence. Beyond its retry limit a consumer drops messages, so that is never guessed. */
+    if (has_told)
         *settings = told;
     settings->takes_large_pulls = told.takes_large_pulls;
     settings->asked_ms = loop_now_ms(f->loop);

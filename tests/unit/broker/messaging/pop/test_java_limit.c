@@ -25,13 +25,17 @@ static void begin_pop(uint64_t age_ms)
     rig_settle();
 }
 
-static void respond(uint64_t connection, const char *times)
+static void respond_with(uint64_t connection, int32_t code, const char *body)
 {
     ck_assert(!rig_answered(ASKED));
     struct remoting_cmd response = {
-        .opaque = decoded(connections[connection].last)->opaque,
-        .body = str_of(formatted("{\"properties\":{\"maxReconsumeTimes\":\"%s\"}}", times))};
+        .code = code, .opaque = decoded(connections[connection].last)->opaque, .body = str_of(body)};
     pushes_on_response(rig.m.pushes, &(struct request){.cmd = &response, .handle.id = connection});
+}
+
+static void respond(uint64_t connection, const char *times)
+{
+    respond_with(connection, RC_SUCCESS, formatted("{\"properties\":{\"maxReconsumeTimes\":\"%s\"}}", times));
 }
 
 static int32_t told(void)
@@ -75,6 +79,23 @@ START_TEST(a_silent_consumer_is_asked_again_after_its_next_heartbeat)
 }
 END_TEST
 
+/* With _i = 1, the answer is malformed. */
+START_TEST(a_consumer_that_answers_with_an_error_counts_as_silent)
+{
+    begin_pop(0);
+    pass_ms(10);
+    respond_with(1, _i == 0 ? RC_SYSTEM_ERROR : RC_SUCCESS, "{");
+    ck_assert_int_eq(told(), 1);
+    begin_pop(0);
+    ck_assert_int_eq(told(), 1);
+    ck_assert_uint_eq(connections[1].received, 1);
+    heartbeat("c", "g", PUSHES, "T", "*");
+    begin_pop(0);
+    respond(1, "3");
+    ck_assert_int_eq(told(), 3);
+}
+END_TEST
+
 /* As after a failover behind a group address. */
 START_TEST(a_pop_on_a_connection_without_heartbeats_is_told_little)
 {
@@ -104,6 +125,7 @@ int main(void)
     TCase *tc = clocked_case(suite, begin);
     tcase_add_loop_test(tc, a_consumer_is_asked_once_and_told_no_more_than_its_limit, 0, 5);
     tcase_add_test(tc, a_silent_consumer_is_asked_again_after_its_next_heartbeat);
+    tcase_add_loop_test(tc, a_consumer_that_answers_with_an_error_counts_as_silent, 0, 2);
     tcase_add_test(tc, a_pop_on_a_connection_without_heartbeats_is_told_little);
     tcase_add_test(tc, a_new_process_with_the_same_id_is_asked_anew);
     return run_suite(suite);
