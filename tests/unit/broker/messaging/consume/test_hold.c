@@ -168,16 +168,18 @@ static void on_quiet_wake(struct held *h, enum hold_end why)
     on_wake(h, why);
 }
 
-/* The crowd has news, or its time is up. */
+/* Both have news, or the time of the crowd is up (1), or that of the other waiter (2). */
 START_TEST(a_crowd_does_not_delay_another_queue)
 {
     for (int i = 1; i < MANY; i++)
-        wait_for(i, "Busy", 0, _i == 0 ? 30000 : 0);
-    wait_for(0, "Quiet", 0, 30000)->held.wake = on_quiet_wake;
-    for (uint64_t due_ms = clock_mono_ms() + 200; _i == 1 && clock_mono_ms() < due_ms;)
+        wait_for(i, "Busy", 0, _i == 1 ? 0 : 30000);
+    wait_for(0, "Quiet", 0, _i == 2 ? 0 : 30000)->held.wake = on_quiet_wake;
+    for (uint64_t due_ms = clock_mono_ms() + 200; _i > 0 && clock_mono_ms() < due_ms;)
         usleep(1000); /* The loop must not turn before both have something to do. */
-    arrive("Busy", _i);
-    arrive("Quiet", 0);
+    if (_i != 1)
+        arrive("Busy", 0);
+    if (_i != 2)
+        arrive("Quiet", 0);
     if (_i == 0)
         hold_run(hold);
     until_woken(MANY);
@@ -256,7 +258,7 @@ int main(void)
     tcase_add_test(t, who_finds_nothing_waits_again);
     tcase_add_test(t, news_while_waking);
     tcase_add_test(t, news_by_waking);
-    tcase_add_loop_test(t, a_crowd_does_not_delay_another_queue, 0, 2);
+    tcase_add_loop_test(t, a_crowd_does_not_delay_another_queue, 0, 3);
     tcase_add_test(t, time_wakes_each_when_it_is_due);
     tcase_add_loop_test(t, all_leave_in_pieces, 0, 2);
     tcase_add_test(t, too_many_are_refused);

@@ -74,6 +74,21 @@ START_TEST(held_sends_do_not_overtake_lost_ones)
 }
 END_TEST
 
+/* The sends in its log may stay undecided for long. */
+START_TEST(a_former_leader_holds_no_sends_and_keeps_their_order)
+{
+    ck_assert_uint_lt(flood(), SENDS);
+    rig_role(false, DL_NOBODY);
+    ck_assert_uint_eq(proposals_queued_bytes(rig.f.proposals), 0);
+    run_loop();
+    rig_role(true, SELF);
+    run_loop();
+    if (_i == 1)
+        rig_lose(ERR_LOST);
+    expect_sends_in_order();
+}
+END_TEST
+
 START_TEST(a_send_is_held_for_half_of_its_time_at_most)
 {
     ck_assert_uint_lt(flood(), SENDS);
@@ -138,6 +153,7 @@ int main(void)
     tcase_add_test(all, sends_are_not_held_while_nobody_pops);
     tcase_add_test(all, a_deletion_stays_behind_held_sends);
     tcase_add_loop_test(all, held_sends_do_not_overtake_lost_ones, 0, 2);
+    tcase_add_loop_test(all, a_former_leader_holds_no_sends_and_keeps_their_order, 0, 2);
     tcase_add_test(all, a_send_is_held_for_half_of_its_time_at_most);
     tcase_add_loop_test(all, the_window_yields_before_sends_run_out_of_room, 0, 2);
     tcase_add_test(all, consumers_have_room_that_sends_cannot_take);

@@ -1,6 +1,8 @@
 /* Java's POP consumer gets more than the 32 messages that it asks for, but never holds more than its settings allow. */
 #define RIG_MODULES \
     MODULE_send_handlers, MODULE_consume_handlers, MODULE_client_handlers, MODULE_admin_handlers
+#include "broker/messaging/consume/steps.h"
+#include "broker/messaging/pop/view.h"
 #include "broker/pipeline/clients/push.h"
 #include "broker/pipeline/clients/subscription_query.h"
 #include "common/protocol/pop.h"
@@ -103,6 +105,34 @@ START_TEST(each_ack_makes_room_for_one_more)
 }
 END_TEST
 
+/* The acks have not been proposed yet, or with _i = 1 they are in the log. */
+START_TEST(acks_that_a_change_of_leader_has_failed_make_no_room)
+{
+    begin_with(SETTINGS("0", "96"));
+    ck_assert_uint_eq(count_popped(), 64);
+    send_acks(20);
+    if (_i == 1)
+        steps_flush(rig.m.pops->steps);
+    rig_role(false, OTHER);
+    rig_lose(ERR_LOST);
+    skip_ms(STEPS_LINGER_MS);
+    const struct dispatcher *d = dispatcher_find(rig.m.pops, STR("g"), topic_named("T")->uid);
+    ck_assert(view_held(d) == 96 && d->users == 0);
+}
+END_TEST
+
+/* The same at a stop. It frees the dispatcher, which asserts that it has no users. */
+START_TEST(a_stop_ends_the_acks_that_linger)
+{
+    begin_with(SETTINGS("0", "96"));
+    send_acks(20);
+    if (_i == 1)
+        steps_flush(rig.m.pops->steps);
+    ck_assert_uint_eq(view_held(dispatcher_find(rig.m.pops, STR("g"), topic_named("T")->uid)), 12);
+    rig_end();
+}
+END_TEST
+
 START_TEST(other_pops_get_what_they_ask_for)
 {
     begin_with(SETTINGS("0", "96"));
@@ -135,6 +165,8 @@ int main()
     tcase_add_loop_test(tc, the_settings_decide, 0, COUNT(rows));
     tcase_add_test(tc, a_slow_listener_holds_no_more_than_128_messages);
     tcase_add_loop_test(tc, each_ack_makes_room_for_one_more, 0, 2);
+    tcase_add_loop_test(tc, acks_that_a_change_of_leader_has_failed_make_no_room, 0, 2);
+    tcase_add_loop_test(tc, a_stop_ends_the_acks_that_linger, 0, 2);
     tcase_add_test(tc, other_pops_get_what_they_ask_for);
     tcase_add_loop_test(tc, a_failed_question_ends_large_pops_and_keeps_the_retry_limit, 0, 2);
     return run_suite(suite);

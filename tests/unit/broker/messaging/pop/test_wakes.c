@@ -75,6 +75,35 @@ START_TEST(topics_take_turns)
 }
 END_TEST
 
+START_TEST(progress_in_the_earlier_pieces_of_a_static_topic_wakes_its_groups)
+{
+    create_topic("Quiet", 1, "");
+    start_pop(HELD, "1", WAITS, WANTS("a"));
+    start_pop(HELD + 1, "1", WAITS, "consumerGroup", "h");
+    start_pop(HELD + 2, "1", WAITS, "topic", "Quiet");
+    rig.f.raise(&rig.f, &(struct front_event){EVENT_STATIC_PROGRESS, .topic_uid = topic_named("T")->uid});
+    for (int i = 0; i < 2; i++) {
+        const struct dispatcher *d = dispatchers_take_ready(rig.m.pops);
+        ck_assert(d && d->has_news && str_is(d->topic, "T"));
+    }
+    ck_assert_ptr_null(dispatchers_take_ready(rig.m.pops));
+}
+END_TEST
+
+/* A watch that outlived its dispatcher would be woken in freed memory. */
+START_TEST(a_group_that_has_stopped_popping_is_not_woken)
+{
+    uint32_t uid = topic_named("T")->uid;
+    start_pop(HELD, "1", "pollTime", "100");
+    ck_assert(watch_is_added(&dispatcher_find(rig.m.pops, STR("g"), uid)->watch));
+    pass_ms(3 * POP_RECHECK_MS);
+    ck_assert_ptr_null(dispatcher_find(rig.m.pops, STR("g"), uid));
+    start_pop(HELD, "1", WAITS);
+    put("0", "a", "");
+    expect_messages(HELD, "a");
+}
+END_TEST
+
 /* ---- members that leave ---- */
 
 static void unregister(const char *client, const char *group)
@@ -152,6 +181,8 @@ int main(void)
     tcase_add_test(tc, a_filtered_pop_on_a_busy_topic_comes_to_wait_and_misses_nothing);
     tcase_add_loop_test(tc, a_member_with_another_filter_is_woken_too, 0, 2);
     tcase_add_test(tc, topics_take_turns);
+    tcase_add_test(tc, progress_in_the_earlier_pieces_of_a_static_topic_wakes_its_groups);
+    tcase_add_test(tc, a_group_that_has_stopped_popping_is_not_woken);
     tcase_add_loop_test(tc, a_member_that_unregisters_keeps_no_pop, 0, 3);
     tcase_add_loop_test(tc, a_pop_that_is_under_way_when_its_member_leaves_spends_no_attempt, 0, 2);
     tcase_add_test(tc, a_follower_tells_the_leader_who_has_left);
