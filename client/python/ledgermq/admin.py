@@ -15,9 +15,10 @@ from .request import request
 
 # RequestCode.java; those from 30000 on are LedgerMQ's.
 PUT_TOPIC, RUNTIME, VIEW_MESSAGE, CLUSTER, TOPIC_STATS, TOPICS = 17, 28, 33, 106, 202, 206
-CONSUME_STATS, DELETE_TOPIC, DELETE_ROUTE, TOPIC_ROUTE = 208, 215, 216, 105
+GROUPS, CONSUME_STATS, DELETE_TOPIC, DELETE_ROUTE, TOPIC_ROUTE = 201, 208, 215, 216, 105
 RAFT_STATUS, RAFT_TRANSFER = 30001, 30002
 RETRY, DEAD = "%RETRY%", "%DLQ%"  # topics that brokers make for groups
+SYSTEM_GROUP_PREFIXES = ("CID_ONS", "CID_RMQ_SYS_", "FILTERSRV_CONSUMER", "SELF_TEST_C_GROUP", "TOOLS_CONSUMER")
 LONG_TOPIC_MAGIC = 0xDAA320AB  # of stored messages whose topic has two bytes for its length
 
 
@@ -114,29 +115,33 @@ class Admin:
     def offsets(self, topic: str) -> list[dict[str, Any]]:
         """Of each queue: broker, queue, min, max (where the next message goes), and when the last one came."""
         columns = {"min": "minOffset", "max": "maxOffset", "last": "lastUpdateTimestamp"}
-        return self._offset_table(topic, TOPIC_STATS, {"topic": topic}, columns)
+        route = request(self._client, "", TOPIC_ROUTE, {"topic": topic, "acceptStandardJsonOnly": True}).json()
+        return self._offset_table([b["brokerName"] for b in route["brokerDatas"]], TOPIC_STATS, {"topic": topic}, columns)
 
     # ---- consumer groups ----
 
     def groups(self) -> list[str]:
-        return sorted(t[len(RETRY) :] for t in self._all_topics() if t.startswith(RETRY))
+        """Those of all broker groups, without RocketMQ's system groups."""
+        tables = (request(self._client, broker, GROUPS).json()["subscriptionGroupTable"] for broker in self._groups_of(""))
+        return sorted({name for table in tables for name in table if not name.startswith(SYSTEM_GROUP_PREFIXES)})
 
     def progress(self, group: str) -> list[dict[str, Any]]:
         """Of each queue that the group reads: topic, broker, queue, max, offset (it goes on there), lag (what is
         between), and last: when the last message that it has consumed was stored. A queue on which it has never
         committed has never_committed=True; offset and lag are then as if it began at 0."""
         columns = {"max": "brokerOffset", "offset": "consumerOffset", "last": "lastTimestamp"}
-        rows = self._offset_table(RETRY + group, CONSUME_STATS, {"consumerGroup": group}, columns)
+        rows = self._offset_table(self._groups_of(""), CONSUME_STATS, {"consumerGroup": group}, columns)
+        if not rows and group not in self.groups():
+            raise Error(Status.NOT_FOUND, f"there is no consumer group {group}")
         return [row | {"lag": row["max"] - row["offset"]} for row in rows]
 
     def _offset_table(
-        self, topic: str, code: int, fields: dict[str, str], columns: dict[str, str]
+        self, brokers: list[str], code: int, fields: dict[str, str], columns: dict[str, str]
     ) -> list[dict[str, Any]]:
-        """Asks each broker group that has the topic."""
+        """Asks each of these broker groups."""
         rows = []
-        route = request(self._client, "", TOPIC_ROUTE, {"topic": topic, "acceptStandardJsonOnly": True}).json()
-        for broker in route["brokerDatas"]:
-            table = request(self._client, broker["brokerName"], code, fields).json()["offsetTable"]
+        for broker in brokers:
+            table = request(self._client, broker, code, fields).json()["offsetTable"]
             for key, value in table.items():
                 queue = json.loads(key)
                 row = {"topic": queue["topic"], "broker": queue["brokerName"], "queue": queue["queueId"]}

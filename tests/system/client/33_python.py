@@ -257,6 +257,18 @@ def test_left_loops_give_back(root):
         assert [m.text for m in client.consume("Back", group="back", limit=3)] == ["1", "2", "3"]
         assert client.admin.progress("back")[0]["lag"] == 0, client.admin.progress("back")
         assert list(client.consume("Back", group="back", idle=0.3)) == []
+
+        # A group that has only committed, like one of gRPC consumers, has no retry topic.
+        broker = client.admin.brokers()[0]["broker"]
+        client.request(broker, 200, body='{"groupName": "bare"}')
+        client.request(broker, 15, {"consumerGroup": "bare", "topic": "Back", "queueId": 0, "commitOffset": 1})
+        assert {"back", "bare"} <= set(client.admin.groups()) and "TOOLS_CONSUMER" not in client.admin.groups()
+        assert [row["lag"] for row in client.admin.progress("bare") if row["broker"] == broker] == [3]
+        try:
+            client.admin.progress("misspelt")
+            raise AssertionError("an unknown group has progress")
+        except Error as error:
+            assert "no consumer group misspelt" in str(error), error
     """)
 
 
