@@ -316,9 +316,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.broker }} has deleted unread messages of {{ $labels.topic }}, group {{ or $labels.group "-" }}'
-          description: 'The leader''s log says how many and why. Speed the group up, or remove the cause: the topic''s own retention, retainUnreadMessages=false, a feature level below 21, or a full disk under a trial group. After releaseReader it is expected.'
+          description: 'The leader''s log says how many and why. Speed the group up, or remove the cause: the topic''s own retention, retainUnreadMessages=false, a feature level below 21, or a full disk under a trial group or a topic without a subscriber. After releaseReader it is expected.'
           summary_zh: '{{ $labels.broker }} 删除了 {{ $labels.topic }} 中未消费的消息，消费组 {{ or $labels.group "-" }}'
-          description_zh: '主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组。执行 releaseReader 之后出现属于正常情况。'
+          description_zh: '主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组或没有订阅者的主题。执行 releaseReader 之后出现属于正常情况。'
           console: '{{ or $externalLabels.console "http://127.0.0.1:8082" }}/doctor'
 
       - alert: ForcedDeletion

@@ -272,9 +272,10 @@ def retention_alerts(at):
         f"min by (cluster, broker, topic, group) (ledgermq_unread_deleted_age_seconds) < {at.deleted_s}",
         (BROKER + " has deleted unread messages of {{ $labels.topic }}, group " + group,
          "The leader's log says how many and why. Speed the group up, or remove the cause: the topic's own retention, retainUnreadMessages=false, "
-         "a feature level below 21, or a full disk under a trial group. After releaseReader it is expected."),
+         "a feature level below 21, or a full disk under a trial group or a topic without a subscriber. "
+         "After releaseReader it is expected."),
         (BROKER + " 删除了 {{ $labels.topic }} 中未消费的消息，消费组 " + group,
-         "主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组。执行 releaseReader 之后出现属于正常情况。"))
+         "主节点日志记录了数量和原因。请加快消费，或消除原因：主题自身的保留时长、retainUnreadMessages=false、特性级别低于 21，或磁盘已满时的试用消费组或没有订阅者的主题。执行 releaseReader 之后出现属于正常情况。"))
     yield Alert(
         "ForcedDeletion", "warning", "0s", "/doctor", f"sum by (cluster, broker) (increase(ledgermq_forced_deletions_total[{at.flapping}])) > 0",
         (f"{BROKER} deletes messages before their time, because its disk is full", "Enlarge the disk, remove other files, or shorten fileReservedTime."),
