@@ -38,7 +38,9 @@ class Java5(Client):
             except Refused as refused:
                 if refused.code == NOTHING_NEW:
                     return found
-                assert refused.code == PULL_AGAIN and int(refused.fields["nextBeginOffset"]) > offset, refused
+                if refused.code != PULL_AGAIN:
+                    raise
+                assert int(refused.fields["nextBeginOffset"]) > offset, refused
                 fields, data = refused.fields, b""
             found += [(m["offset"] + int(fields["offsetDelta"]), m["body"]) for m in messages(data)]
             offset = int(fields["nextBeginOffset"])
