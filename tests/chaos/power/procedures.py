@@ -157,7 +157,9 @@ class Operator:
             if self.rng.random() < 0.3:
                 replica.replace_disk()
             if self.rng.random() < 0.5 and backup.path.is_file():
-                command = [*FROM_FILE, backup.path, *self.mqrecover(replica, "restore", "-i", "-", *consent)]
+                # Where the disk cannot hold both logs, a stream needs consent too, since it is not verified in advance.
+                restore = self.mqrecover(replica, "restore", "-i", "-", "--delete-first", *consent)
+                command = [*FROM_FILE, backup.path, *restore]
             else:
                 command = self.mqrecover(replica, "restore", "-i", backup.path, *consent)
             self.run_despite_faults(replica, command, 100)
