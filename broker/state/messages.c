@@ -91,6 +91,7 @@ append_all(struct state *s, const struct entry *e, const struct message_summary 
     const struct message_summary *m = all;
     for (uint32_t at = 0; at < e->messages.len; at += m++->total_size) {
         append_summarized(s, e->messages_pos + at, m, t);
+        /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the summaries' sizes add up to the length. */
         if (m->sys_flag & SYS_DISPATCH)
             dispatch(s, e, at, t);
     }
