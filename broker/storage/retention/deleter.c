@@ -320,7 +320,8 @@ static void find_owed(struct deleter *d);
 
 static void on_owed_found(struct deleter *d)
 {
-    if (d->found.has_trials && pressure_would_be_full(d->f, d->parts.disk_space, &d->found)) {
+    if (d->found.has_trials &&
+        pressure_would_be_full(&d->led.pressure, d->f, d->parts.disk_space, &d->found)) {
         LOG_WARN_EVERY(10000, "the disk is full of unread messages, so those of trial groups are given up",
                        "bytes=%" PRIu64, d->found.bytes);
         d->least_claim = CLAIM_OWED;
@@ -422,7 +423,7 @@ const char *deleter_refusal(struct deleter *d, struct str topic, const union add
     struct holder largest;
     /* The disk may have got room since the last survey. */
     bool is_held = p->is_full ? t && pressure_refuses(p, &d->measured, t, &largest) &&
-                                    pressure_would_be_full(d->f, d->parts.disk_space, &d->measured)
+                                    pressure_would_be_full(p, d->f, d->parts.disk_space, &d->measured)
                               : !can_carry(d) && keeps_unread(d);
     if (!is_held || reserve_admits(&d->reserve, d->f, sender, bytes))
         return NULL;

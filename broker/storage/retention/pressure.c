@@ -8,6 +8,7 @@
 #include "common/protocol/codes.h"
 
 #define SHORT_SHARE   16u
+#define SWAY_SEGMENTS 3u        /* Carrying and the log's spare file change the headroom by up to this. */
 #define GROWTH_MIN_MS 600000u   /* A shorter time says too little of the growth, */
 #define GROWTH_MS     21600000u /* which is otherwise that of the last 6 to 12 hours. */
 #define FORECAST_MS   3.2e11    /* Ten years from now is as good as never. */
@@ -22,8 +23,8 @@ struct fill {
     uint64_t until_short, until_full; /* bytes that can be written first, if all of them are owed */
 };
 
-static struct fill measure_fill(const struct front *f, const struct disk_space_watch *disk_space,
-                                const struct owed *owed)
+static struct fill measure_fill(const struct pressure *p, const struct front *f,
+                                const struct disk_space_watch *disk_space, const struct owed *owed)
 {
     const struct archive_state *archive = state_archive(f->state);
     struct dl_store_view log;
@@ -38,7 +39,9 @@ static struct fill measure_fill(const struct front *f, const struct disk_space_w
         return fill;
     }
     fill.limit_bytes = MAX(most_of(capacity), 1);
-    fill.until_full = MAX(fill.until_short, fill.limit_bytes - MIN(fill.limit_bytes, fill.owed_bytes));
+    uint64_t sway = p->is_full ? SWAY_SEGMENTS * (uint64_t)f->settings->segment_bytes : 0;
+    fill.until_full = MAX(fill.until_short - MIN(fill.until_short, sway),
+                          fill.limit_bytes - MIN(fill.limit_bytes, fill.owed_bytes));
     struct dl_space space;
     dl_store_space(f->store, &space);
     if (headroom == 0 &&
@@ -47,10 +50,10 @@ static struct fill measure_fill(const struct front *f, const struct disk_space_w
     return fill;
 }
 
-bool pressure_would_be_full(const struct front *f, const struct disk_space_watch *disk_space,
-                            const struct owed *owed)
+bool pressure_would_be_full(const struct pressure *p, const struct front *f,
+                            const struct disk_space_watch *disk_space, const struct owed *owed)
 {
-    return measure_fill(f, disk_space, owed).until_full == 0;
+    return measure_fill(p, f, disk_space, owed).until_full == 0;
 }
 
 /* Returns the largest power of two for which the topics of at least that size hold most of what is owed. */
@@ -87,7 +90,7 @@ static void forecast(struct pressure *p, uint64_t clock_ms)
 void pressure_measure(struct pressure *p, const struct front *f, const struct disk_space_watch *disk_space,
                       const struct owed *owed)
 {
-    struct fill fill = measure_fill(f, disk_space, owed);
+    struct fill fill = measure_fill(p, f, disk_space, owed);
     p->owed_bytes = fill.owed_bytes;
     p->limit_bytes = fill.limit_bytes;
     p->is_full = fill.until_full == 0;

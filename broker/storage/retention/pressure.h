@@ -4,7 +4,8 @@
  *
  * The capacity is the size that the log can reach before the disk refuses all sends. The disk is short when 15/16 of
  * it are used, and full when, besides, 3/4 of it are owed. Sends are then refused to the largest topics, which
- * together hold 3/4 of the owed bytes. The other topics go on in the last sixteenth. Leader; loop thread.
+ * together hold 3/4 of the owed bytes. The other topics go on in the last sixteenth. A full disk stays full
+ * while it gains only a few segments of room, or carrying would switch the refusal off and on. Leader; loop thread.
  */
 #ifndef BROKER_RETENTION_PRESSURE_H
 #define BROKER_RETENTION_PRESSURE_H
@@ -29,8 +30,8 @@ struct pressure {
 };
 
 /* Returns true if sends would be refused for these messages. */
-bool pressure_would_be_full(const struct front *f, const struct disk_space_watch *disk_space,
-                            const struct owed *owed);
+bool pressure_would_be_full(const struct pressure *p, const struct front *f,
+                            const struct disk_space_watch *disk_space, const struct owed *owed);
 void pressure_measure(struct pressure *p, const struct front *f, const struct disk_space_watch *disk_space,
                       const struct owed *owed);
 /* Returns true, and the topic's largest holder, if its sends are to be refused. `owed` is what was measured. */

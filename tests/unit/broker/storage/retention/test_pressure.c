@@ -20,7 +20,7 @@ static void measure(uint64_t log_bytes, uint64_t owed_bytes, uint64_t clock_ms)
     owed.bytes = owed_bytes;
     owed.expiry.clock_ms = clock_ms;
     pressure_measure(&pressure, &rig.f, rig.m.disk_space, &owed);
-    ck_assert_int_eq(pressure_would_be_full(&rig.f, rig.m.disk_space, &owed), pressure.is_full);
+    ck_assert_int_eq(pressure_would_be_full(&pressure, &rig.f, rig.m.disk_space, &owed), pressure.is_full);
 }
 
 static const struct {
@@ -44,6 +44,27 @@ START_TEST(the_disk_is_full_when_it_is_short_and_mostly_owed)
     ck_assert_int_eq(pressure.rests, fills[_i].rests);
     uint64_t after = fills[_i].next_after_bytes;
     ck_assert_uint_eq(pressure.measure_at, after > 0 ? state_place(rig.f.state).end + after : 0);
+}
+END_TEST
+
+START_TEST(a_full_disk_needs_more_room_than_carrying_frees_for_a_moment)
+{
+    const uint64_t three_segments = 3000000;
+    measure(SHORT, LIMIT, 1);
+    measure(SHORT - three_segments, LIMIT, 1);
+    ck_assert(pressure.is_full);
+    measure(SHORT - three_segments - 1, LIMIT, 1);
+    ck_assert(!pressure.is_full);
+    measure(SHORT - 1, LIMIT, 1);
+    ck_assert(!pressure.is_full);
+}
+END_TEST
+
+START_TEST(consuming_ends_a_full_disk_at_once)
+{
+    measure(SHORT, LIMIT, 1);
+    measure(SHORT, LIMIT - 1, 1);
+    ck_assert(!pressure.is_full);
 }
 END_TEST
 
@@ -126,6 +147,8 @@ int main(void)
     Suite *suite = suite_create("pressure");
     TCase *tc = clocked_case(suite, begin_clocked);
     tcase_add_loop_test(tc, the_disk_is_full_when_it_is_short_and_mostly_owed, 0, COUNT(fills));
+    tcase_add_test(tc, a_full_disk_needs_more_room_than_carrying_frees_for_a_moment);
+    tcase_add_test(tc, consuming_ends_a_full_disk_at_once);
     tcase_add_loop_test(tc, no_holder_is_blamed_for_other_files, 0, 2);
     tcase_add_test(tc, an_estimate_is_never_more_than_the_log);
     tcase_add_loop_test(tc, the_topics_that_hold_most_are_refused, 0, 2);
