@@ -7,11 +7,11 @@
 #include "common/base/clock.h"
 #include "common/protocol/codes.h"
 
-#define SHORT_SHARE   16u
-#define SWAY_SEGMENTS 3u        /* Carrying and the log's spare file change the headroom by up to this. */
-#define GROWTH_MIN_MS 600000u   /* A shorter time says too little of the growth, */
-#define GROWTH_MS     21600000u /* which is otherwise that of the last 6 to 12 hours. */
-#define FORECAST_MS   3.2e11    /* Ten years from now is as good as never. */
+#define SHORT_SHARE         16u
+#define HYSTERESIS_SEGMENTS 3u      /* Carrying and the log's spare file change the headroom by up to this. */
+#define GROWTH_MIN_MS       600000u /* A shorter time says too little of the growth, */
+#define GROWTH_MS           21600000u /* which is otherwise that of the last 6 to 12 hours. */
+#define FORECAST_MS         3.2e11    /* Ten years from now is as good as never. */
 
 static uint64_t most_of(uint64_t bytes)
 {
@@ -39,8 +39,8 @@ static struct fill measure_fill(const struct pressure *p, const struct front *f,
         return fill;
     }
     fill.limit_bytes = MAX(most_of(capacity), 1);
-    uint64_t sway = p->is_full ? SWAY_SEGMENTS * (uint64_t)f->settings->segment_bytes : 0;
-    fill.until_full = MAX(fill.until_short - MIN(fill.until_short, sway),
+    uint64_t margin = p->is_full ? HYSTERESIS_SEGMENTS * (uint64_t)f->settings->segment_bytes : 0;
+    fill.until_full = MAX(fill.until_short - MIN(fill.until_short, margin),
                           fill.limit_bytes - MIN(fill.limit_bytes, fill.owed_bytes));
     struct dl_space space;
     dl_store_space(f->store, &space);
@@ -95,7 +95,7 @@ void pressure_measure(struct pressure *p, const struct front *f, const struct di
     p->limit_bytes = fill.limit_bytes;
     p->is_full = fill.until_full == 0;
     p->refused_bytes = p->is_full ? size_of_largest(owed) : UINT64_MAX;
-    p->rests = fill.until_short > 0 && fill.owed_bytes >= most_of(fill.log_bytes);
+    p->rests = !p->is_full && fill.until_short > 0 && fill.owed_bytes >= most_of(fill.log_bytes);
     uint64_t step = MAX(fill.until_full / 2, (uint64_t)f->settings->segment_bytes / 4);
     p->measure_at = p->limit_bytes > 0 && !p->is_full ? state_place(f->state).end + step : 0;
     forecast(p, owed->expiry.clock_ms);

@@ -53,6 +53,7 @@ START_TEST(a_full_disk_needs_more_room_than_carrying_frees_for_a_moment)
     measure(SHORT, LIMIT, 1);
     measure(SHORT - three_segments, LIMIT, 1);
     ck_assert(pressure.is_full);
+    ck_assert(!pressure.rests); /* Carrying may free the rest. */
     measure(SHORT - three_segments - 1, LIMIT, 1);
     ck_assert(!pressure.is_full);
     measure(SHORT - 1, LIMIT, 1);
