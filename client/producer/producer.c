@@ -229,8 +229,8 @@ static lmq_status prepare_batch(struct lmq_producer *p, const lmq_message *const
         if (!fits) {
             bld_drop(&body);
             return client_fail(error, LMQ_INVALID,
-                               "message %zu of the batch has another topic, a sharding key, a selector, a "
-                               "delay or no body, or is a reply",
+                               "message %zu of the batch has another topic, a sharding key without the first "
+                               "message's queue, a selector, a delay or no body, or is a reply",
                                i);
         }
     }
