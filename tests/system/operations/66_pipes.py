@@ -259,10 +259,23 @@ def an_import_stops_at_the_refused_line(root):
     assert [int(body) for body in client.read_all("T")] == [n for n in range(1, 400) if n != 200]
 
 
+def an_import_waits_for_a_quota(root):
+    client = start(root).at("a")
+    admin("quota", "set", "Topic:T", "--messagesPerSecond", "25")  # The first batch overdraws it for four seconds.
+    assert import_lines("T", [{"body": f"{n}"} for n in range(200)])[0] == b"200 messages imported\n"
+    assert [int(body) for body in client.read_all("T")] == list(range(200))
+
+
 def an_import_names_the_lines_of_a_failed_batch(root):
     client = start(root).at("a")
     admin("quota", "set", "Topic:T", "--messagesPerSecond", "1")  # It admits one batch, and then none for minutes.
-    notices = import_lines("T", [{"body": f"{n}"} for n in range(1, 400)], want=1)[1]
+    with open(f"{root}/lines", "w") as file:
+        file.writelines(json.dumps({"body": f"{n}"}) + "\n" for n in range(1, 400))
+    importer = spawn("importMessages", "-t", "T", "-f", file.name)
+    until(lambda: client.read_all("T"), "the first batch is stored")
+    admin("updateTopicPerm", "-c", "DefaultCluster", "-t", "T", "-p", "4")
+    admin("quota", "set", "Topic:T", "--messagesPerSecond", "1000000")
+    notices = finish(importer, want=1)[1]
     assert "lines 129 to 256 (all or none of them are stored, those before them are" in notices, notices
     assert [int(body) for body in client.read_all("T")] == list(range(1, 129))
 
@@ -488,7 +501,8 @@ if __name__ == "__main__":
         bytes_stay_in_a_pipe_and_are_escaped_in_a_terminal, json_lines_copy_messages, a_bad_line_stops_produce,
         a_whole_file_is_one_message, formats_are_chosen_apart, delayed_lines_come_later, tail_starts_where_a_group_stands,
         the_lines_around_a_refused_one_are_accounted_for, a_dash_is_a_standard_stream, exports_are_private, a_cut_listing_says_so,
-        an_import_sends_neighbours_in_batches, an_import_stops_at_the_refused_line, an_import_names_the_lines_of_a_failed_batch,
+        an_import_sends_neighbours_in_batches, an_import_stops_at_the_refused_line, an_import_waits_for_a_quota,
+        an_import_names_the_lines_of_a_failed_batch,
         the_key_of_a_consumer_is_enough, nothing_is_lost_in_failovers, nothing_is_lost_when_a_topic_becomes_static_and_moves,
         tail_follows_the_route, produce_stops_without_more_input_when_its_broker_is_gone, tail_says_what_retention_took,
         tail_says_that_a_piece_is_gone, tail_goes_back_when_offsets_are_reused, produce_follows_a_resize)]))

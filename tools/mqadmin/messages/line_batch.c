@@ -5,6 +5,8 @@
 
 #define BATCH_BYTES     (64U << 10) /* A batch ends with the body that reaches this size. */
 #define COMPRESSED_FROM 4096U       /* The library compresses bodies of this size, but not in a batch. */
+/* A batch may overdraw a quota, for which the next send waits. This is enough at one message a second. */
+#define AFTER_BATCH_TIMEOUT_MS (LINE_BATCH_MAX * 1000U + 10000U)
 
 static void note_failure(struct line_batch *b, uint32_t first, uint32_t last)
 {
@@ -31,8 +33,8 @@ static bool is_refused_as_batch(const lmq_error *e)
 static void send_together(struct line_batch *b)
 {
     if (admin_send_batch(b->a, b->producer, b->messages, b->count, &b->cause) == LMQ_OK)
-        return;
-    if (is_refused_as_batch(&b->cause))
+        b->has_sent_batch = true;
+    else if (is_refused_as_batch(&b->cause))
         send_singly(b);
     else
         note_failure(b, 0, b->count - 1);
@@ -40,6 +42,8 @@ static void send_together(struct line_batch *b)
 
 bool line_batch_flush(struct line_batch *b)
 {
+    if (b->count > 0 && b->has_sent_batch)
+        ENSURE(lmq_message_set_timeout(b->messages[0], AFTER_BATCH_TIMEOUT_MS) == LMQ_OK);
     if (b->count > 1 && b->first_failed == 0)
         send_together(b);
     else

@@ -20,6 +20,7 @@ struct line_batch {
     int64_t first_failed, last_failed;
     lmq_error cause;
 
+    bool has_sent_batch;
     uint32_t count;
     size_t bytes;
     lmq_message *messages[LINE_BATCH_MAX];
