@@ -40,7 +40,7 @@ static void fuzz_hello(service_t *s, const wire_hello_req *in,
     ENSURE(strlen(in->group) <= WIRE_HEADER_MAX);
     rewrite(WIRE_HELLO, &in->base);
     wire_hello_rsp rsp = LEDGERMQ__DLEDGER__HELLO_RESPONSE__INIT;
-    closure(&rsp, data);
+    ((ProtobufCClosure)closure)(&rsp.base, data); /* protobuf-c has cast it from this type. */
 }
 
 static void fuzz_ping(service_t *s, const Ledgermq__Dledger__PingRequest *in,
