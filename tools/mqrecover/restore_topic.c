@@ -44,13 +44,12 @@ struct topic_restore {
     struct refill *refill;
     bool *is_leaving; /* With --carry, for each queue. */
     uint32_t queue_count;
-    /* The messages that must wait for an earlier piece of their logical queue, and one group that has such a piece. */
+    /* The messages that must wait for an earlier piece of their logical queue, and one such piece. */
     bool is_held[STATIC_QUEUES_MAX];
     uint64_t held;
-    char awaited[STATIC_NAME_MAX + 1];
+    struct static_piece awaited;
     /* For each logical queue of a deleted static topic, a group whose piece its dropped messages must wait for. */
     struct static_piece *missing;
-    bool awaits_open_piece;
     uint64_t given_up;
     bool has_later_losses;
     uint64_t damaged; /* the parts of the archive that --force has passed over */
@@ -202,19 +201,24 @@ static bool needs_order(const struct topic_restore *r, const struct topic *t)
 }
 
 /* Returns a piece on another group that has yet to be restored, before `end` unless that is NULL. This group does not
- * know where another's open piece ends, so only the operator can say that it is back. */
+ * know where another's open piece ends, so only the operator can say that it is back.
+ * A piece that is gone counts too: its group may have deleted the topic before this one did, which looks the same as
+ * expiry. A chain forgets such pieces at its start, so those are the operator's to vouch for as well. */
 static const struct static_piece *find_missing(const struct topic_restore *r, const struct static_queue *q,
                                                const struct static_piece *end)
 {
+    static const struct static_piece forgotten = {.broker = "?", .is_placeholder = true};
+    bool has_forgotten = q->count > 0 && q->pieces[0].generation > 0;
     for (uint32_t i = 0; i < q->count && &q->pieces[i] != end; i++) {
         const struct static_piece *p = &q->pieces[i];
-        if (p->is_local || p->is_gone || p->length == 0)
+        has_forgotten |= p->is_placeholder;
+        if (p->is_local || p->is_placeholder || p->length == 0)
             continue;
         if (p->length > 0 ? !refill_holds(r->refill, p->broker, p->queue_id, p->length - 1)
                           : !r->options.others_restored)
             return p;
     }
-    return NULL;
+    return has_forgotten && !r->options.others_restored ? &forgotten : NULL;
 }
 
 /* What is dropped from now on would have followed all pieces of its queue. */
@@ -249,8 +253,8 @@ static bool must_hold(struct topic_restore *r, const struct source_message *m)
     if (!p || refill_has(r->refill, &m->stored, m->queue_id))
         return false;
     r->is_held[m->queue_id] = true;
-    r->awaits_open_piece = p->length < 0;
-    memcpy(r->awaited, p->broker, sizeof r->awaited);
+    if (r->held == 0 || !p->is_placeholder) /* A group's name helps the operator more. */
+        r->awaited = *p;
     return true;
 }
 
@@ -357,11 +361,18 @@ static int copy_messages(struct topic_restore *r, dl_index_t last, struct err *e
                        "the topic may lack messages. Damaged parts of the archive: %" PRIu64, r->damaged);
     if (rc != 0 || r->held == 0)
         return rc;
+    if (r->awaited.is_placeholder)
+        return err_set(
+            err, ERR_AGAIN,
+            "%" PRIu64
+            " messages may follow others that have expired or were deleted first. Restore the broker "
+            "groups that had their queue earlier, and then run the command here with --others-done",
+            r->held);
     return err_set(err, ERR_AGAIN,
                    "%" PRIu64
                    " messages follow others that broker group %s had. Run the command with that group's "
                    "settings, and then here again%s; if those are gone for good, add --force",
-                   r->held, r->awaited, r->awaits_open_piece ? " with --others-done" : "");
+                   r->held, r->awaited.broker, r->awaited.length < 0 ? " with --others-done" : "");
 }
 
 static int count_waiting(void *count, const char *group, const struct json *message, struct err *err)

@@ -331,19 +331,42 @@ def a_retirement_keeps_every_message(root):
     assert logical(cluster, "static-settings") == [b"new 4", *sent[:4]]
 
 
-def a_static_queue_comes_back_in_order(root):
+def moved_there_and_back(root):
+    """Queue 1 of static topic T has a message on a, one on b, and another on a."""
     cluster = two_groups(root)
     admin("updateStaticTopic", "-t", "T", "-qn", "2", "-b", "a")
     for i, name in enumerate("aba"):
         admin("remappingStaticTopic", "-t", "T", "-b", name)
         cluster.at(name).produce(b"%d" % i, 1)
-    for name in "ab":
-        delete(cluster.at(name))
+    return cluster
+
+
+def delete_in_turn(cluster, first, second):
+    """The second group hears that the first one's sealed piece is gone, and only then deletes the topic."""
+    delete(cluster.at(first))
+    until(lambda: all(p["bname"] != first for p in cluster.chain(second, 1)[:-1]), "the piece is gone")
+    delete(cluster.at(second))
+
+
+def a_static_queue_comes_back_in_order(root):
+    cluster = moved_there_and_back(root)
+    delete_in_turn(cluster, "b", "a")
     assert "group a had" in restore(cluster.groups["b"], want=1)
     assert "group b had" in restore(cluster.groups["a"], "--yes", want=1)
     for name in "ba":
         restore(cluster.groups[name], "--yes")
     assert owners(cluster) == "aa" and logical(cluster, queue=1) == [b"0", b"1", b"2"]
+
+
+def a_forgotten_piece_keeps_its_place(root):
+    cluster = moved_there_and_back(root)
+    delete_in_turn(cluster, "a", "b")
+    said = restore(cluster.groups["b"], "--yes", want=1)
+    assert "copied: 0." in said and "--others-done" in said, said
+    assert "group b had" in restore(cluster.groups["a"], "--yes", want=1)
+    restore(cluster.groups["b"], "--yes", "--others-done")
+    restore(cluster.groups["a"], "--yes")
+    assert owners(cluster) == "bb" and bodies(cluster.at("b"), queue=1) == [b"0", b"1", b"2"]
 
 
 @long_case
@@ -811,7 +834,7 @@ TESTS = (the_store_serves_as_scratch_without_var_tmp,
          a_copy_goes_to_its_logical_queue_on_any_group, a_target_must_be_readable_and_stay_the_same,
          a_recalled_timer_is_no_retry_of_its_original, clocks_drop_a_value_only_on_request,
          clocks_replace_a_value_only_on_request, the_last_topic_of_a_name_comes_back, a_young_origin_hides_no_earlier_loss,
-         a_deletion_that_the_group_has_followed_late_counts)
+         a_deletion_that_the_group_has_followed_late_counts, a_forgotten_piece_keeps_its_place)
 
 if __name__ == "__main__":
     sys.exit(run([(f.__name__, f) for f in TESTS]))
