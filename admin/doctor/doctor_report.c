@@ -43,6 +43,7 @@ void doctor_set_text(struct doctor_finding *f, const char *name, struct str text
     ENSURE(f->value_count < DOCTOR_VALUES_MAX);
     struct doctor_value *value = &f->values[f->value_count++];
     size_t len = text.len < DOCTOR_VALUE_MAX ? text.len : DOCTOR_VALUE_MAX - 1;
+    /* NOLINTNEXTLINE(clang-analyzer-security.ArrayBound): the index is below text.len. */
     while (len > 0 && len < text.len && ((uint8_t)text.p[len] & 0xc0) == 0x80) /* not within a character */
         len--;
     value->name = name;

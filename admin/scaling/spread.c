@@ -49,6 +49,7 @@ static uint32_t lightest_target(const struct balance *b)
     for (uint32_t i = 0; i < b->s->group_count; i++)
         if (b->s->is_target[i] && (best == SPREAD_NOWHERE || b->loads[i] < b->loads[best]))
             best = i;
+    ENSURE(best != SPREAD_NOWHERE);
     return best;
 }
 
