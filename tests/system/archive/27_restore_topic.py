@@ -151,6 +151,8 @@ def a_deleted_topic_comes_back_as_it_was(root):
 def the_last_topic_of_a_name_comes_back(root):
     """The second deletion is only in a chunk that begins before the one with the first."""
     group = start(root)
+    # That entry must not come after the restart, where it would wait for the long interval.
+    until(lambda: "the cluster has an id" in Path(group.replicas[0].log).read_text(), "the cluster has an id")
     group.client.put("T", b"earlier")
     before_deletion = group.leader().status()["committedIndex"]
     delete(group.client)
