@@ -51,6 +51,12 @@ static inline uint64_t block_first(const struct queue *q, uint32_t i)
     return q->first + (uint64_t)i * ROWS_PER_BLOCK;
 }
 
+/* Returns the offset at which state_load_rows loads a full block. Its first offset might name a row of the archive. */
+static inline uint64_t block_last(const struct queue *q, uint32_t i)
+{
+    return block_first(q, i + 1) - 1;
+}
+
 /* The number by which a block is known on disk: unlike its place in the directory it never changes. */
 static inline uint32_t block_number(uint64_t first_offset)
 {

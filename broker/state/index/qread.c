@@ -228,10 +228,10 @@ int state_find_position(struct state *s, struct str topic, uint32_t queue_id, ui
     if (!q || position < state_local_begin(s, &t->t))
         return ERR_NOT_FOUND;
     uint32_t block = directory_find_position(q->blocks, position);
-    *offset = block_first(q, block);
     const uint8_t *rows;
     uint32_t count;
     int rc = block_rows(s, q, block, &rows, &count);
+    *offset = rc ? block_last(q, block) : block_first(q, block);
     if (rc)
         return rc;
     uint32_t i = row_at_position(rows, count, position);

@@ -14,9 +14,9 @@ static int first_since(struct state *s, const struct queue *q, dl_pos_t begin, u
     uint32_t block = directory_find_position(q->blocks, begin), count;
     for (; block <= directory_count(q->blocks); block++) {
         block = directory_first_since(q->blocks, block, store_ms);
-        *offset = block_first(q, block);
         const uint8_t *rows;
         int rc = block_rows(s, q, block, &rows, &count);
+        *offset = rc ? block_last(q, block) : block_first(q, block);
         if (rc)
             return rc;
         for (uint32_t i = 0; i < count; i++, ++*offset) {
@@ -34,9 +34,9 @@ static int last_until(struct state *s, const struct queue *q, dl_pos_t begin, ui
     uint32_t kept = directory_find_position(q->blocks, begin), count;
     for (uint32_t end = directory_count(q->blocks) + 1; end > kept;
          end = directory_end_until(q->blocks, end - 1, store_ms)) {
-        *offset = block_first(q, end - 1);
         const uint8_t *rows;
         int rc = block_rows(s, q, end - 1, &rows, &count);
+        *offset = rc ? block_last(q, end - 1) : block_first(q, end - 1);
         if (rc)
             return rc;
         while (count-- > 0) {

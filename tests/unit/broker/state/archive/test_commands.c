@@ -1,9 +1,11 @@
 /* test_commands.c - the entries that publish objects are applied only in order, and survive a restart. */
+#include "broker/state/archive/source.h"
 #include "dledger/core/epoch.h"
 #include "tests/unit/broker/state/commands.h"
 
-#define ORIGIN 77u
-#define SERIES 5u
+#define ORIGIN     77u
+#define SERIES     5u
+#define BLOCK_ROWS 170u
 
 static uint32_t uid;
 
@@ -121,6 +123,56 @@ START_TEST(the_log_goes_only_when_it_is_in_objects_and_shipped)
     ck_assert_int_eq(begin_origin(0), 0);
     restart();
     ck_assert(first_offset() == 4 && archive()->object_count == 0 && archive()->bytes == 0);
+}
+END_TEST
+
+static void on_loaded(void *, int err)
+{
+    ck_assert_int_eq(err, 0);
+}
+
+static void load_rows(uint64_t offset)
+{
+    ck_assert_int_eq(state_load_rows(rig.state, STR("T"), 0, offset, on_loaded, NULL), 0);
+    rig_run_jobs(&rig);
+}
+
+static int seek_nothing(void *, const struct topic *, uint32_t, struct archive_query, uint64_t *)
+{
+    return ERR_NOT_FOUND;
+}
+
+/* Searches for the first message that the log still has, in one of three ways. */
+static int search(int way, dl_pos_t position, uint64_t *offset)
+{
+    return way == 2 ? state_find_position(rig.state, STR("T"), 0, position, offset)
+                    : state_seek_time(rig.state, STR("T"), 0, way ? SEEK_UPPER : SEEK_LOWER, 1000, offset);
+}
+
+START_TEST(a_search_loads_the_block_in_which_the_log_begins)
+{
+    static const struct archive_source source = {.seek = seek_nothing};
+    struct index_row row;
+    uint32_t count;
+    ck_assert_int_eq(state_rows(rig.state, STR("T"), 0, 4, 1, &row, &count), 0);
+    for (uint32_t i = 0; i < 6 * BLOCK_ROWS; i++)
+        ck_assert_int_eq(rig_send(&rig, "T", 0, NULL, 2000)->code, 0);
+    ck_assert_int_eq(append(change_of(1, 0, 6000)), 0);
+    ship(9000);
+    ck_assert_int_eq(forget(6000), 0);
+    restart();
+    state_set_archive_source(rig.state, &source);
+    load_rows(4);
+    ck_assert(state_is_archived(rig.state, STR("T"), 0, 3));
+    for (uint64_t block = 1; block < 6; block++) /* They push the first block out of the cache. */
+        load_rows(block * BLOCK_ROWS);
+
+    uint64_t offset;
+    ck_assert_int_eq(search(_i, row.position, &offset), ERR_AGAIN);
+    ck_assert(!state_is_archived(rig.state, STR("T"), 0, offset));
+    load_rows(offset);
+    ck_assert_int_eq(search(_i, row.position, &offset), 0);
+    ck_assert_uint_eq(offset, 4);
 }
 END_TEST
 
@@ -294,6 +346,7 @@ int main(void)
     Suite *suite = suite_create("archive commands");
     TCase *tc = add_case(suite, "archive commands", begin, teardown);
     tcase_add_test(tc, the_log_goes_only_when_it_is_in_objects_and_shipped);
+    tcase_add_loop_test(tc, a_search_loads_the_block_in_which_the_log_begins, 0, 3);
     tcase_add_test(tc, a_new_origin_keeps_the_log_until_it_has_shipped_it_itself);
     tcase_add_test(tc, writers_belong_to_an_origin_and_a_second_writer_begins_a_new_one);
     tcase_add_test(tc, changes_out_of_order_are_refused);
