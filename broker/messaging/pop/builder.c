@@ -108,16 +108,15 @@ static void resume(struct builder *b)
         b->run(b);
 }
 
-/* Leaves the queue, and remembers the error unless it is 0. */
-static void leave_queue(struct builder *b, int err, const char *what)
+void builder_leave_queue(struct builder *b, int err, const char *what)
 {
     b->finds = 0;
     b->lease_count = 0;
+    /* A lower priority would overtake messages that the next round can read. */
+    if ((err == 0 || err == ERR_BUSY || err == ERR_NOT_FOUND) && b->by_priority)
+        b->is_full = true;
     if (err == 0)
         return;
-    /* A lower priority would overtake a read that does not fit now, or whose messages have just been carried. */
-    if ((err == ERR_BUSY || err == ERR_NOT_FOUND) && b->by_priority)
-        b->is_full = true;
     b->round.err = err;
     snprintf(b->round.what, sizeof b->round.what, "%s", what);
 }
@@ -128,10 +127,10 @@ static void on_rows_loaded(void *arg, int err)
     if (b->reads_ahead) /* Those loads were queued before this one. */
         b->reads_ahead = b->d->pops->reads_ahead = false;
     if (err)
-        leave_queue(b, err,
-                    state_is_archived(b->f->state, b->d->topic, b->queue_id, b->scan_from)
-                        ? state_load_failure(b->f->state, err)
-                        : "the index cannot be read");
+        builder_leave_queue(b, err,
+                            state_is_archived(b->f->state, b->d->topic, b->queue_id, b->scan_from)
+                                ? state_load_failure(b->f->state, err)
+                                : "the index cannot be read");
     if (err && err != ERR_BUSY)
         failures_note(b->pops->group_progress,
                       (struct group_queue){b->d->group, b->d->topic_uid, b->queue_id}, b->scan_from,
@@ -152,7 +151,7 @@ static void on_archive_late(void *arg)
     struct builder *b = load->b;
     load->b = NULL;
     load->d->late_loads++;
-    leave_queue(b, ERR_BUSY, NO_ARCHIVE);
+    builder_leave_queue(b, ERR_BUSY, NO_ARCHIVE);
     resume(b);
 }
 
@@ -171,7 +170,7 @@ static void on_archive_loaded(void *arg, int err)
     d->users--;
     d->late_loads -= !b;
     if (b && err)
-        leave_queue(b, err, NO_ARCHIVE);
+        builder_leave_queue(b, err, NO_ARCHIVE);
     if (b)
         resume(b);
 }
@@ -265,6 +264,6 @@ void builder_end_read(struct builder *b, const struct crop *crop)
         return;
     }
     if (crop->err != 0 || crop->next == b->scan_from)
-        leave_queue(b, crop->err, crop->what);
+        builder_leave_queue(b, crop->err, crop->what);
     resume(b);
 }

@@ -307,7 +307,11 @@ static void read_new(struct builder *b, const struct topic *t)
         from = MAX(from, view.min);
         view.room = POP_MESSAGES_MAX;
     }
-    int rc = from < view.min ? ERR_NOT_FOUND : view_end(b->round.pop, &view, &end, &missing);
+    if (from < view.min) {
+        builder_leave_queue(b, 0, "");
+        return;
+    }
+    int rc = view_end(b->round.pop, &view, &end, &missing);
     if (rc == ERR_AGAIN) {
         b->scans++;
         builder_load_rows(b, missing);
