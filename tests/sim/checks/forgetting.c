@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "broker/state/archive/archive.h"
+#include "broker/state/tables/halves.h"
 #include "broker/storage/retention/forget.h"
 #include "broker/storage/retention/laggards.h"
 #include "common/base/mem.h"
@@ -78,8 +79,11 @@ static bool is_nearly_full(struct replica *r)
 {
     struct dl_space space;
     dl_store_space(r->store, &space);
-    bool carries = !r->w->tune.archives && state_level(replica_state(r)) >= LEVEL_OWED;
-    uint64_t needed = space.needed + (carries ? CARRYING_SEGMENTS * (uint64_t)r->settings.segment_bytes : 0);
+    uint64_t needed = space.needed;
+    if (state_level(replica_state(r)) >= LEVEL_OWED) {
+        needed += r->w->tune.archives ? 0 : CARRYING_SEGMENTS * (uint64_t)r->settings.segment_bytes;
+        needed += 2 * state_half_bytes(replica_state(r)); /* for the commits and moves of transactions */
+    }
     return space.used * 100 >= (space.used + space.available) * NEARLY_FULL_PERCENT ||
            space.available < needed || !space.room;
 }
