@@ -143,6 +143,19 @@ static dl_pos_t first_owed(const struct expiry_check *x)
     return first;
 }
 
+/* Returns true if the archive has the position in one object with an owed message. An object expires as a whole. */
+static bool is_in_owed_object(const struct expiry_check *x, dl_pos_t position)
+{
+    const struct state *s = replica_state(roster_first(x->w->roster));
+    const struct topic *t = s && x->w->tune.archives ? state_topic(s, STR(SIM_TOPIC)) : NULL;
+    if (!t)
+        return false;
+    struct archive_view view;
+    state_archive_view(s, t, &view);
+    uint32_t index = archive_view_find(&view, position);
+    return index < view.count && first_owed(x) < archive_view_at(&view, index)->to;
+}
+
 static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
 {
     const struct expiry_check *x = self;
@@ -154,7 +167,8 @@ static bool is_waiting(void *self, char why[MONITOR_TEXT_MAX])
     if (later == x->messages.count || x->is_in_grace)
         return false;
     const struct stored_message *newest = message_at(x, x->messages.count - 1);
-    return message_at(x, x->deleted)->position + TAIL_BYTES < MIN(newest->position, first_owed(x)) &&
+    dl_pos_t oldest = message_at(x, x->deleted)->position;
+    return oldest + TAIL_BYTES < MIN(newest->position, first_owed(x)) && !is_in_owed_object(x, oldest) &&
            message_at(x, later)->store_ms + RESERVED_MS + PRECISION_MS < newest->store_ms;
 }
 
