@@ -434,6 +434,8 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
     struct entry_row row = {e->term, e->pos, e->kind, e->len, crc, first.core.term};
     c->applied = ring_add(&c->entries, &row, sizeof row) + 1;
     roster_on_apply(c->w->roster, e);
+    c->w->has_upgraded_timers |= c->w->level < LEVEL_OWED && state_level(replica_state(r)) >= LEVEL_OWED &&
+                                 state_agenda_count(replica_state(r)) > 0;
     c->w->level = state_level(replica_state(r));
     if (!command_is_shared(e->kind)) {
         tell_histories(c, r, e, result);

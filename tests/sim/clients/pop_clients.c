@@ -223,7 +223,9 @@ static void on_popped(void *arg, uint64_t consumer, const struct remoting_cmd *a
     bool has_failed =
         answer_is_failure(answer) || (answer->code == RC_SYSTEM_ERROR && world_reads_may_fail(w)) ||
         (answer->code == RC_INVALID_PARAMETER && all->opts.route->may_change && purpose == USUAL);
-    plan_pop(all, &all->consumers[consumer], !has_failed);
+    /* A follower that loses its leader relays a pop again. The first copy may still be in use, and stays unanswered. */
+    bool may_have_copy = purpose == LOST && w->leaderless_us >= all->consumers[consumer].pop.sent_us;
+    plan_pop(all, &all->consumers[consumer], !has_failed && !may_have_copy);
     if (has_failed || answer->code == RC_POLLING_TIMEOUT || !answer_is_success(w, "a pop", answer) ||
         purpose == LOST || purpose == CLEARING)
         return;

@@ -49,7 +49,8 @@ static void on_resized(void *arg, uint64_t queues, const struct remoting_cmd *an
     struct topic_admin *a = arg;
     struct world *w = a->w;
     world_after(w, rng_below(&w->rng, 2 * ROUTE_US), operate, a, 0, 0);
-    if (answer && (answer_says(answer, "is not done yet") || answer_says(answer, "has not consumed")))
+    if (answer && (answer_says(answer, "is not done yet") || answer_says(answer, "has not consumed") ||
+                   (w->has_upgraded_timers && answer_says(answer, "delayed messages may wait"))))
         return;
     if (!answer_is_success(w, "a change of the queue count", answer))
         return;
