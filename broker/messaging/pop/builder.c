@@ -41,6 +41,7 @@ void builder_add_run(struct builder *b, uint8_t kind, uint64_t from, uint64_t en
 
 void builder_claim_steps(struct builder *b)
 {
+    b->has_claimed |= b->claimed_steps < b->round.step_count;
     for (; b->claimed_steps < b->round.step_count; b->claimed_steps++)
         claims_add(&b->d->claims, &b->round.steps[b->claimed_steps]);
 }
@@ -108,15 +109,22 @@ static void resume(struct builder *b)
         b->run(b);
 }
 
-void builder_leave_queue(struct builder *b, int err, const char *what)
+void builder_visit_again(struct builder *b)
+{
+    b->visits--;
+    b->scans++;
+    b->finds = 0;
+    b->lease_count = 0;
+}
+
+/* Leaves the queue, and remembers the error. */
+static void leave_queue(struct builder *b, int err, const char *what)
 {
     b->finds = 0;
     b->lease_count = 0;
-    /* A lower priority would overtake messages that the next round can read. */
-    if ((err == 0 || err == ERR_BUSY || err == ERR_NOT_FOUND) && b->by_priority)
+    /* A lower priority would overtake a read that does not fit now, or whose messages have just been carried. */
+    if ((err == ERR_BUSY || err == ERR_NOT_FOUND) && b->by_priority)
         b->is_full = true;
-    if (err == 0)
-        return;
     b->round.err = err;
     snprintf(b->round.what, sizeof b->round.what, "%s", what);
 }
@@ -127,10 +135,10 @@ static void on_rows_loaded(void *arg, int err)
     if (b->reads_ahead) /* Those loads were queued before this one. */
         b->reads_ahead = b->d->pops->reads_ahead = false;
     if (err)
-        builder_leave_queue(b, err,
-                            state_is_archived(b->f->state, b->d->topic, b->queue_id, b->scan_from)
-                                ? state_load_failure(b->f->state, err)
-                                : "the index cannot be read");
+        leave_queue(b, err,
+                    state_is_archived(b->f->state, b->d->topic, b->queue_id, b->scan_from)
+                        ? state_load_failure(b->f->state, err)
+                        : "the index cannot be read");
     if (err && err != ERR_BUSY)
         failures_note(b->pops->group_progress,
                       (struct group_queue){b->d->group, b->d->topic_uid, b->queue_id}, b->scan_from,
@@ -151,7 +159,7 @@ static void on_archive_late(void *arg)
     struct builder *b = load->b;
     load->b = NULL;
     load->d->late_loads++;
-    builder_leave_queue(b, ERR_BUSY, NO_ARCHIVE);
+    leave_queue(b, ERR_BUSY, NO_ARCHIVE);
     resume(b);
 }
 
@@ -170,7 +178,7 @@ static void on_archive_loaded(void *arg, int err)
     d->users--;
     d->late_loads -= !b;
     if (b && err)
-        builder_leave_queue(b, err, NO_ARCHIVE);
+        leave_queue(b, err, NO_ARCHIVE);
     if (b)
         resume(b);
 }
@@ -263,7 +271,9 @@ void builder_end_read(struct builder *b, const struct crop *crop)
         builder_load_rows(b, (struct row_name){b->queue_id, crop->next});
         return;
     }
-    if (crop->err != 0 || crop->next == b->scan_from)
-        builder_leave_queue(b, crop->err, crop->what);
+    if (crop->err != 0)
+        leave_queue(b, crop->err, crop->what);
+    else if (crop->next == b->scan_from) /* The queue has been trimmed since the visit began. */
+        builder_visit_again(b);
     resume(b);
 }

@@ -36,6 +36,7 @@ struct builder {
     uint32_t lease_count, leases_read;
     uint32_t earlier_messages;         /* The round had so many messages before this visit. */
     bool has_left_lease, is_searching; /* See search_due in round.c. */
+    bool has_claimed;                  /* The visit has planned a step or begun a dead letter. */
     uint64_t scan_from;
     struct lease leases[]; /* These are to be delivered again, in ascending order. */
 };
@@ -58,8 +59,8 @@ void builder_add_message(struct builder *b, struct buf *body, struct round_messa
 enum filter_verdict builder_judge(const struct builder *b, const struct round_message *message);
 /* Returns how many more messages the pop takes. */
 uint32_t builder_wanted(const struct builder *b);
-/* Ends the visit to a queue that cannot be read. `err` is 0 if the messages to read have been deleted meanwhile. */
-void builder_leave_queue(struct builder *b, int err, const char *what);
+/* Ends the visit, and makes the same queue the next to be visited. It counts as a scan. */
+void builder_visit_again(struct builder *b);
 /* Loads an index block. The round goes on afterwards. */
 void builder_load_rows(struct builder *b, struct row_name row);
 /* Loads the index blocks behind the one of this offset. A dispatcher builds one round at a time, so in a backlog all

@@ -178,10 +178,12 @@ static void find_due(struct builder *b, const struct view *view)
     uint32_t max = MAX(pop->count_max, POP_MESSAGES_MAX);
     uint32_t count = view->leases ? view_due(pop, view, pop_progress_time(b->f), due, max) : 0;
     for (uint32_t i = 0; i < count; i++) {
-        if (due[i]->attempt >= pop->max_attempts)
+        if (due[i]->attempt >= pop->max_attempts) {
             dead_letter_exhausted(b->d, b->queue_id, due[i]);
-        else if (b->lease_count < builder_wanted(b))
+            b->has_claimed |= claims_have_lease(&b->d->claims, b->queue_id, due[i]->offset);
+        } else if (b->lease_count < builder_wanted(b)) {
             add_chain(b, due[i]);
+        }
     }
     qsort(b->leases, b->lease_count, sizeof b->leases[0], compare_offsets);
 }
@@ -216,6 +218,17 @@ static bool needs_search(const struct builder *b)
 {
     return (b->finds & FIND_DUE) && b->has_left_lease && !b->is_searching &&
            b->round.message_count == b->earlier_messages;
+}
+
+/* Returns true if a lower priority might overtake due leases that find_due had no room for. A visit that has claimed
+ * nothing would only find the same again. */
+static bool has_more_due(const struct builder *b, const struct topic *t)
+{
+    if (!b->by_priority || !(b->finds & FIND_DUE) || !b->has_claimed)
+        return false;
+    struct view view = view_of(b->round.pop, t, b->queue_id);
+    const struct lease *due;
+    return view_due(b->round.pop, &view, pop_progress_time(b->f), &due, 1) > 0;
 }
 
 /* ---- new messages ---- */
@@ -307,8 +320,8 @@ static void read_new(struct builder *b, const struct topic *t)
         from = MAX(from, view.min);
         view.room = POP_MESSAGES_MAX;
     }
-    if (from < view.min) {
-        builder_leave_queue(b, 0, "");
+    if (from < view.min) { /* The queue has been trimmed since the visit began. */
+        builder_visit_again(b);
         return;
     }
     int rc = view_end(b->round.pop, &view, &end, &missing);
@@ -383,7 +396,7 @@ static bool visit_next_queue(struct builder *b, const struct topic *t)
         queue_list_at(b->queues, b->by_priority ? count - 1 - place : (b->rotation + place) % count);
     b->finds = b->passes[pass];
     b->lease_count = b->leases_read = 0;
-    b->has_left_lease = b->is_searching = false;
+    b->has_left_lease = b->is_searching = b->has_claimed = false;
     b->earlier_messages = b->round.message_count;
     if (b->round.pop->kind == POP_PEEK)
         return true;
@@ -392,9 +405,7 @@ static bool visit_next_queue(struct builder *b, const struct topic *t)
         b->round.pop_time_ms = MAX(b->round.pop_time_ms, view.leases->min_pop_ms);
     uint64_t start;
     if (!prepare_queue(b, &view, &start)) {
-        b->visits--;
-        b->scans++;
-        b->finds = 0;
+        builder_visit_again(b);
         builder_load_rows(b, (struct row_name){b->queue_id, start});
         return true;
     }
@@ -417,6 +428,8 @@ static bool advance(struct builder *b)
         read_leases(b);
     else if (needs_search(b))
         search_due(b, t);
+    else if (has_more_due(b, t))
+        builder_visit_again(b);
     else if (b->finds & FIND_NEW)
         read_new(b, t);
     else

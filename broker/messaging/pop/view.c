@@ -8,7 +8,7 @@
 #include "broker/messaging/consume/retired.h"
 #include "broker/messaging/pop/retries.h"
 
-#define DUE_LISTED_MAX 512u /* It limits the due leases, claimed ones included, that one look goes through. */
+#define DUE_LISTED_MAX 512u /* It limits the due leases of one look, with the claimed and deleted ones. */
 
 struct queue_list view_queues(const struct pop *pop, const struct topic *t)
 {
@@ -75,8 +75,9 @@ uint32_t view_due(const struct pop *pop, const struct view *view, uint64_t time_
         return 0;
     const struct claims *claims = &pop->dispatcher->claims;
     const struct lease *listed[DUE_LISTED_MAX];
+    bool skips_some = claims->items || state_lease_from(view->leases, 0)->offset < view->min;
     uint32_t listed_count =
-        state_leases_due(view->leases, time_ms, listed, claims->items ? DUE_LISTED_MAX : max);
+        state_leases_due(view->leases, time_ms, listed, skips_some ? DUE_LISTED_MAX : max);
     uint32_t count = 0;
     for (uint32_t i = 0; i < listed_count && count < max; i++)
         if (listed[i]->offset >= view->min && !claims_have_lease(claims, view->queue_id, listed[i]->offset))

@@ -3,9 +3,8 @@
 #include "dledger/core/epoch.h"
 #include "tests/unit/broker/state/commands.h"
 
-#define ORIGIN     77u
-#define SERIES     5u
-#define BLOCK_ROWS 170u
+#define ORIGIN 77u
+#define SERIES 5u
 
 static uint32_t uid;
 
@@ -155,7 +154,7 @@ START_TEST(a_search_loads_the_block_in_which_the_log_begins)
     struct index_row row;
     uint32_t count;
     ck_assert_int_eq(state_rows(rig.state, STR("T"), 0, 4, 1, &row, &count), 0);
-    for (uint32_t i = 0; i < 6 * BLOCK_ROWS; i++)
+    for (uint32_t i = 0; i < 6 * ROWS_PER_BLOCK; i++)
         ck_assert_int_eq(rig_send(&rig, "T", 0, NULL, 2000)->code, 0);
     ck_assert_int_eq(append(change_of(1, 0, 6000)), 0);
     ship(9000);
@@ -165,7 +164,7 @@ START_TEST(a_search_loads_the_block_in_which_the_log_begins)
     load_rows(4);
     ck_assert(state_is_archived(rig.state, STR("T"), 0, 3));
     for (uint64_t block = 1; block < 6; block++) /* They push the first block out of the cache. */
-        load_rows(block * BLOCK_ROWS);
+        load_rows(block * ROWS_PER_BLOCK);
 
     uint64_t offset;
     ck_assert_int_eq(search(_i, row.position, &offset), ERR_AGAIN);

@@ -1,4 +1,4 @@
-/* Tests pops by priority whose queue is trimmed while their round waits for the disk. */
+/* Tests that no lower priority overtakes when a pop finds messages that it cannot deliver. */
 #define RIG_MODULES MODULE_send_handlers, MODULE_consume_handlers, MODULE_admin_handlers
 #include "broker/pipeline/context/counters.h"
 #include "tests/unit/broker/messaging/pop/pop_rig.h"
@@ -40,9 +40,7 @@ START_TEST(a_deleted_lease_lets_no_lower_priority_overtake)
     nack(handle_of(1, 0));
     nack(handle_of(1, 2));
     pop_while_trimming(2);
-    expect_messages(2, "a'");
-    pop_now(3, "4", BY_SQL);
-    expect_messages(3, "high low");
+    expect_messages(2, "a' high low");
 }
 END_TEST
 
@@ -55,11 +53,38 @@ START_TEST(a_deleted_new_message_lets_no_lower_priority_overtake)
 }
 END_TEST
 
+/* The pop finds 32 due leases first, which are deleted (0) or have had their last attempt (1). */
+START_TEST(a_due_lease_is_found_behind_many_that_end)
+{
+    for (uint32_t i = 0; i < 32; i++)
+        put("0", "old", HIGH);
+    dl_pos_t kept = state_place(rig.f.state).end;
+    pop_now(1, "32", PLAIN);
+    for (uint32_t i = 0; i < 32; i++)
+        nack(handle_of(1, i));
+    pop_now(2, "32", PLAIN);
+    put("0", "kept", HIGH);
+    put("0", "low", LOW);
+    pop_now(3, "1", PLAIN);
+    expect_messages(3, "kept");
+    for (uint32_t i = 0; i < 32; i++)
+        nack(handle_of(2, i));
+    nack(handle_of(3, 0));
+    if (_i == 0)
+        state_trim(rig.f.state, kept);
+    else
+        put_group("\"retryMaxTimes\":1");
+    pop_now(4, "1", PLAIN);
+    expect_messages(4, "kept'");
+}
+END_TEST
+
 int main(void)
 {
-    Suite *suite = suite_create("pop/trimmed_meanwhile");
-    TCase *tc = add_case(suite, "trimmed_meanwhile", begin, rig_end);
+    Suite *suite = suite_create("pop/priority");
+    TCase *tc = add_case(suite, "priority", begin, rig_end);
     tcase_add_test(tc, a_deleted_lease_lets_no_lower_priority_overtake);
     tcase_add_test(tc, a_deleted_new_message_lets_no_lower_priority_overtake);
+    tcase_add_loop_test(tc, a_due_lease_is_found_behind_many_that_end, 0, 2);
     return run_suite(suite);
 }
