@@ -114,9 +114,10 @@ static bool find_span(struct unread_survey *s, const struct topic *t, uint64_t u
     if (unread >= end.high)
         return true;
     struct offset_range begin = state_offset_at(s->f->state, t, s->reader.queue_id, from);
-    if (end.low < end.high && wants_load(s, end.low))
+    if (end.low < end.high && wants_load(s, state_offset_to_load(s->f->state, t, s->reader.queue_id, before)))
         return false;
-    if (MAX(unread, begin.low) < begin.high && wants_load(s, begin.low))
+    if (MAX(unread, begin.low) < begin.high &&
+        wants_load(s, state_offset_to_load(s->f->state, t, s->reader.queue_id, from)))
         return false;
     span->first = MAX(unread, begin.low);
     span->count = end.high > span->first ? end.high - span->first : 0;
