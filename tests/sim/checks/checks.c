@@ -11,6 +11,7 @@
 
 #include "broker/pipeline/request/shared_walk.h"
 #include "common/base/crc.h"
+#include "common/base/mem.h"
 #include "tests/sim/checks/checks_private.h"
 #include "tests/sim/checks/expiry.h"
 #include "tests/sim/checks/forgetting.h"
@@ -425,6 +426,30 @@ static void tell_histories(struct checks *c, struct replica *r, const struct dl_
     history_stored(c->w->history, r, &m, result->queue_offset, e->pos + DL_RECORD_HEAD);
 }
 
+static uint64_t last_timer_due_ms(const struct state *s)
+{
+    struct due *rows = mem_new(state_agenda_count(s) + 1, sizeof *rows);
+    uint32_t count = state_agenda(s, rows, state_agenda_count(s));
+    uint64_t last_ms = 0;
+    for (uint32_t i = 0; i < count; i++)
+        last_ms = rows[i].half ? last_ms : rows[i].due_ms;
+    free(rows);
+    return last_ms;
+}
+
+/* The wait can begin again, because a message may be stored after its due time. */
+static void watch_upgraded_timers(struct world *w, const struct state *s)
+{
+    if (w->level < LEVEL_OWED && state_level(s) >= LEVEL_OWED)
+        w->upgraded_timers_due_ms = last_timer_due_ms(s);
+    struct due first;
+    if (w->upgraded_timers_due_ms > 0 && state_agenda(s, &first, 1) > 0 &&
+        first.due_ms <= w->upgraded_timers_due_ms)
+        w->upgraded_timers_until_us = NEVER;
+    else if (w->upgraded_timers_until_us == NEVER)
+        w->upgraded_timers_until_us = w->now_us;
+}
+
 /* First to apply this index: it becomes canonical. */
 static void add_canonical(struct checks *c, struct replica *r, const struct dl_entry *e,
                           const struct state_result *result, uint32_t crc)
@@ -434,8 +459,7 @@ static void add_canonical(struct checks *c, struct replica *r, const struct dl_e
     struct entry_row row = {e->term, e->pos, e->kind, e->len, crc, first.core.term};
     c->applied = ring_add(&c->entries, &row, sizeof row) + 1;
     roster_on_apply(c->w->roster, e);
-    c->w->has_upgraded_timers |= c->w->level < LEVEL_OWED && state_level(replica_state(r)) >= LEVEL_OWED &&
-                                 state_agenda_count(replica_state(r)) > 0;
+    watch_upgraded_timers(c->w, replica_state(r));
     c->w->level = state_level(replica_state(r));
     if (!command_is_shared(e->kind)) {
         tell_histories(c, r, e, result);

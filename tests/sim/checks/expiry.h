@@ -7,7 +7,8 @@
  *       the faults have stopped, a message goes that is older than the newest by fileReservedTime and twice the ten
  *       minutes to which the log's age is known. If the producers paused after it, its age counts from the end of that
  *       pause. The 64 KiB of the log, the size of the smallest segment, before the newest message or the oldest owed
- *       one may stay. So may archived messages after a change of history, whose period of grace outlasts the run.
+ *       one may stay. So may an archive object with an owed message, and archived messages after a change of history,
+ *       whose period of grace outlasts the run.
  *   B44 The same holds, by true time, while wall clocks step forward and back, and while the file of one replica has a
  *       shorter retention than the others.
  */

@@ -9,7 +9,8 @@
  *       - it lacked an entry that the leader's files lacked too, or had since installed a snapshot of which the leader
  *         had not heard
  *       - the leader had led for 30 s, and had heard of no progress of it in that time
- *       - the store's last measurement showed the leader's disk 83 % full, or without room for another segment
+ *       - the store's last measurement showed the leader's disk 83 % full, or without room for another segment,
+ *         for carrying, and for the copies of undecided transactions
  *   B48 a full replica frees only what a committed entry deletes, even if it has not applied that entry
  *
  * The checker finds that out from the disks and the messages between replicas, and takes no verdict from retention.

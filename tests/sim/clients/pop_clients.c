@@ -8,6 +8,7 @@
 #include "tests/lib/chance.h"
 #include "tests/sim/checks/pop_history.h"
 #include "tests/sim/clients/channel.h"
+#include "tests/sim/replica/replica.h"
 
 #define CONSUMERS        LITE_CONSUMERS
 #define THINK_US         (400 * MS) /* This is a consumer's mean pause between two pops. */
@@ -224,8 +225,10 @@ static void on_popped(void *arg, uint64_t consumer, const struct remoting_cmd *a
         answer_is_failure(answer) || (answer->code == RC_SYSTEM_ERROR && world_reads_may_fail(w)) ||
         (answer->code == RC_INVALID_PARAMETER && all->opts.route->may_change && purpose == USUAL);
     /* A follower that loses its leader relays a pop again. The first copy may still be in use, and stays unanswered. */
-    bool may_have_copy = purpose == LOST && w->leaderless_us >= all->consumers[consumer].pop.sent_us;
-    plan_pop(all, &all->consumers[consumer], !has_failed && !may_have_copy);
+    struct consumer *c = &all->consumers[consumer];
+    bool may_have_copy = purpose == LOST && !has_failed &&
+                         w->leaderless_us[replica_id(channel_replica(c->channel)) - 1] >= c->pop.sent_us;
+    plan_pop(all, c, !has_failed && !may_have_copy);
     if (has_failed || answer->code == RC_POLLING_TIMEOUT || !answer_is_success(w, "a pop", answer) ||
         purpose == LOST || purpose == CLEARING)
         return;

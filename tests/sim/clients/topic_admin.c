@@ -23,6 +23,7 @@ struct topic_admin {
     struct topic_admin_opts opts;
     struct channel *channel;
     struct topic_route route;
+    uint64_t resize_sent_us;
     bool is_done; /* A route that was asked for after all became well has shown no change under way. */
 };
 
@@ -50,7 +51,8 @@ static void on_resized(void *arg, uint64_t queues, const struct remoting_cmd *an
     struct world *w = a->w;
     world_after(w, rng_below(&w->rng, 2 * ROUTE_US), operate, a, 0, 0);
     if (answer && (answer_says(answer, "is not done yet") || answer_says(answer, "has not consumed") ||
-                   (w->has_upgraded_timers && answer_says(answer, "delayed messages may wait"))))
+                   (a->resize_sent_us <= w->upgraded_timers_until_us &&
+                    answer_says(answer, "delayed messages may wait"))))
         return;
     if (!answer_is_success(w, "a change of the queue count", answer))
         return;
@@ -89,6 +91,7 @@ static void operate(void *arg, uint64_t unused, uint64_t unused_too)
         uint64_t queues =
             is_at_once ? rng_between(&w->rng, 1, a->opts.queues) : TOPIC_QUEUES_MAX >> rng_below(&w->rng, 4);
         begin_topic_request(a, &out, queues);
+        a->resize_sent_us = w->now_us;
         channel_send(a->channel, &out, STR(""), on_resized, queues);
     } else {
         request_begin(&out, RESIZE_PLAN);

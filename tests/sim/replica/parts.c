@@ -119,7 +119,7 @@ static void on_changed(void *arg, const struct dl_node_status *status)
     struct replica *r = arg;
     checks_on_changed(r->w->checks, r, status);
     if (status->core.leader == DL_NOBODY)
-        r->w->leaderless_us = r->w->now_us;
+        r->w->leaderless_us[r->id - 1] = r->w->now_us;
     if (status->core.role == DL_LEADER && !status->serving) {
         operator_on_elected(r->w, r);
         if (r->w->consumers)

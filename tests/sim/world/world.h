@@ -151,19 +151,20 @@ struct world {
     uint64_t next_order;
     uint64_t same_time; /* events since time has last moved */
     bool verbose;
-    bool healing;           /* the faults are over: progress is demanded */
-    uint64_t healed_us;     /* since then */
-    uint64_t leaderless_us; /* A replica last found itself without a leader then. */
-    uint64_t well_us;       /* since then everybody has made progress, and nothing new is sent; 0: not yet */
-    uint64_t disaster_us;   /* when the history was last replaced; 0: never */
-    char failure[1024];     /* "" = nothing wrong so far */
+    bool healing;         /* the faults are over: progress is demanded */
+    uint64_t healed_us;   /* since then */
+    uint64_t well_us;     /* since then everybody has made progress, and nothing new is sent; 0: not yet */
+    uint64_t disaster_us; /* when the history was last replaced; 0: never */
+    char failure[1024];   /* "" = nothing wrong so far */
     struct replica
         *replica[SIM_REPLICAS_MAX]; /* by id - 1: members, those that were, and those that are to be */
     uint32_t replicas;
     uint32_t level;  /* of the group, by what any replica has applied */
     bool has_topics; /* Their creation was acknowledged. */
-    /* Delayed messages waited when the level rose to LEVEL_OWED. The broker takes them for any topic's. */
-    bool has_upgraded_timers;
+    /* The broker takes the delayed messages from before LEVEL_OWED for any topic's. These are their last due time, and
+     * the time until which anything due by then waited. That is NEVER while something does. */
+    uint64_t upgraded_timers_due_ms, upgraded_timers_until_us;
+    uint64_t leaderless_us[SIM_REPLICAS_MAX]; /* when each last found itself without a leader, by id - 1 */
     /* A replica has cut off a last batch, and no other can show that it was uncommitted. That changes the history. */
     bool has_unprovable_tail;
     bool starts_in_doubt[SIM_REPLICAS_MAX]; /* by id - 1, until its first turn */
