@@ -220,15 +220,24 @@ static bool needs_search(const struct builder *b)
            b->round.message_count == b->earlier_messages;
 }
 
-/* Returns true if a lower priority might overtake due leases that find_due had no room for. A visit that has claimed
- * nothing would only find the same again. */
+/* Returns true if a lower priority might overtake due leases that find_due has not listed. After a visit that has
+ * claimed nothing, or has had to search, it would only list the same again. */
 static bool has_more_due(const struct builder *b, const struct topic *t)
 {
-    if (!b->by_priority || !(b->finds & FIND_DUE) || !b->has_claimed)
+    if (!b->by_priority || !(b->finds & FIND_DUE) || !b->has_claimed || b->is_searching)
         return false;
     struct view view = view_of(b->round.pop, t, b->queue_id);
     const struct lease *due;
     return view_due(b->round.pop, &view, pop_progress_time(b->f), &due, 1) > 0;
+}
+
+/* A queue's offsets must ascend in a response, because Java's batch ack counts them from the first. */
+static void come_back_for_due(struct builder *b)
+{
+    if (b->round.message_count > b->earlier_messages)
+        b->is_full = true;
+    else
+        builder_visit_again(b);
 }
 
 /* ---- new messages ---- */
@@ -429,7 +438,7 @@ static bool advance(struct builder *b)
     else if (needs_search(b))
         search_due(b, t);
     else if (has_more_due(b, t))
-        builder_visit_again(b);
+        come_back_for_due(b);
     else if (b->finds & FIND_NEW)
         read_new(b, t);
     else

@@ -79,6 +79,25 @@ START_TEST(a_due_lease_is_found_behind_many_that_end)
 }
 END_TEST
 
+START_TEST(a_lease_that_becomes_due_behind_a_new_message_ends_the_response)
+{
+    put("0", "old", HIGH);
+    pop_now(1, "1", PLAIN);
+    put("0", "new", HIGH);
+    put("0", "low", LOW);
+    rig.cold = true;
+    ask_pop(2, "4", PLAIN);
+    rig_until(rig.f.counters->cold_read_bytes > 0);
+    rig.cold = false;
+    nack(handle_of(1, 0));
+    rig_read_done(0);
+    rig_settle_until(rig_answered(2));
+    expect_messages(2, "new");
+    pop_now(3, "4", PLAIN);
+    expect_messages(3, "old' low");
+}
+END_TEST
+
 int main(void)
 {
     Suite *suite = suite_create("pop/priority");
@@ -86,5 +105,6 @@ int main(void)
     tcase_add_test(tc, a_deleted_lease_lets_no_lower_priority_overtake);
     tcase_add_test(tc, a_deleted_new_message_lets_no_lower_priority_overtake);
     tcase_add_loop_test(tc, a_due_lease_is_found_behind_many_that_end, 0, 2);
+    tcase_add_test(tc, a_lease_that_becomes_due_behind_a_new_message_ends_the_response);
     return run_suite(suite);
 }
