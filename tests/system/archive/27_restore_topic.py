@@ -517,6 +517,7 @@ def what_an_outbox_has_dropped_comes_back(root):
     admin("remappingStaticTopic", "-t", "T", "-b", "b")
     a.call(END, commits[0])
     until(lambda: logical(cluster, queue=1) == sent[:1], "it is forwarded")
+    until(lambda: len(cluster.chain("b", 1)) == 1, "b has forgotten the empty piece on a")
     delete(cluster.at("b"))
     a.call(END, commits[1])
     until(lambda: b.replicas[0].metrics()["ledgermq_delayed_dropped_total"] == 1, "b drops one")
@@ -529,7 +530,8 @@ def what_an_outbox_has_dropped_comes_back(root):
     b.start()
     await_registered(2, 2)
     assert "with --others-done" in restore(cluster.groups["a"], "--yes", want=1)
-    restore(b, "--yes")
+    assert "with --others-done" in restore(b, "--yes", want=1)
+    restore(b, "--yes", "--others-done")
     assert "1 timers and transactions still wait" in restore(cluster.groups["a"], "--yes", "--others-done")
     for name in "ab":
         assert "copied: 0." in restore(cluster.groups[name], "--yes")
