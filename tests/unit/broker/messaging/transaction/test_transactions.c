@@ -394,7 +394,7 @@ END_TEST
 static struct listener *listener;
 static struct conn *producer;
 static uint32_t questions;
-static struct remoting_cmd question; /* the newest */
+static struct remoting_cmd question; /* the first */
 static struct buf *question_frame;
 
 static void on_server_open(struct conn *conn)
@@ -417,11 +417,14 @@ static void on_question(struct conn *conn, const uint8_t *frame, size_t len)
 {
     struct err err;
     (void)conn;
-    buf_unref(question_frame);
-    question_frame = buf_copy(frame, len);
-    ck_assert_int_eq(remoting_decode(question_frame->data, len, &question, &err), 0);
-    ck_assert_int_eq(question.code, CHECK_TRANSACTION_STATE);
-    questions++;
+    struct remoting_cmd cmd = {0};
+    ck_assert_int_eq(remoting_decode(frame, len, &cmd, &err), 0);
+    ck_assert_int_eq(cmd.code, CHECK_TRANSACTION_STATE);
+    remoting_release(&cmd);
+    if (questions++ == 0) {
+        question_frame = buf_copy(frame, len);
+        ck_assert_int_eq(remoting_decode(question_frame->data, len, &question, &err), 0);
+    }
 }
 static const struct conn_ops server_ops = {
     .on_open = on_server_open, .on_frame = on_server_frame, .on_close = on_close};
@@ -469,7 +472,7 @@ START_TEST(asked_until_it_is_given_up)
     rig.settings.check_max = 3;
     uint64_t begun_ms = clock_wall_ms();
     struct place p = send_half(1, "KEYS\1k\2");
-    rig_settle_until(questions == 1);
+    rig_settle_until(questions > 0);
     ck_assert_uint_ge(clock_wall_ms(), begun_ms + 60);
     struct message m;
     ck_assert_int_eq(message_decode((const uint8_t *)question.body.p, question.body.len, true, &m), 0);
